@@ -24,7 +24,7 @@ pub(super) fn replica_sets() -> Resource {
     namespaced("apps", "replicasets")
 }
 
-fn namespaced(group: &str, plural: &str) -> Resource {
+pub(super) fn namespaced(group: &str, plural: &str) -> Resource {
     Resource {
         version: "v1".to_owned(),
         namespaced: true,

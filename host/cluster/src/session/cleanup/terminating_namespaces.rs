@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
-    adoption::pods,
+    adoption::{namespaced, pods},
     deletion::delete_each,
     inventory::{Inventory, NAMESPACES},
     label_search::{MATCH_ALL, discover, fold_metadata, map_concurrently, with_deadline},
@@ -58,16 +58,21 @@ pub async fn is_empty_behind_discovery(
     deadline: Instant,
 ) -> bool {
     let name = string_or_empty(&namespace["metadata"]["name"]);
-    waits_only_for_discovery(namespace) && has_pods(cluster, &name, deadline).await == Ok(false)
+    waits_only_for_discovery(namespace)
+        && has_objects(cluster, &pods(), &name, deadline).await == Ok(false)
 }
 
-async fn has_pods(
+async fn has_objects(
     cluster: &Cluster,
+    resource: &Resource,
     namespace: &str,
     deadline: Instant,
 ) -> Result<bool, ApiFailure> {
     let scope = Scope::namespace(namespace).labels(MATCH_ALL);
-    fold_metadata(cluster, &pods(), &scope, deadline, |found, _| *found = true).await
+    fold_metadata(cluster, resource, &scope, deadline, |found, _| {
+        *found = true
+    })
+    .await
 }
 
 impl TerminatingNamespaces {
@@ -83,7 +88,9 @@ impl TerminatingNamespaces {
             if state.waits_only_for_discovery
                 || (state.has_finished_finalizers && may_have_finalizers)
             {
-                match has_pods(&cleaner.cluster, &namespace.name, cleaner.deadline).await {
+                match has_objects(&cleaner.cluster, &pods(), &namespace.name, cleaner.deadline)
+                    .await
+                {
                     Ok(false) => {
                         self.without_pods.insert(namespace.uid.clone());
                         continue;
@@ -135,18 +142,19 @@ impl TerminatingNamespaces {
         {
             return;
         }
+        // The controller may only be slow.
+        if !cleaner.lacks_controller_manager().await {
+            self.controller = Controller::Running;
+            return;
+        }
         let Ok(mut served) = discover(&cleaner.cluster, cleaner.deadline).await else {
             return;
         };
         served.resources.retain(|resource| resource.namespaced);
-        // The controller may only be slow, so anything beyond an ordinary deletion needs proof.
-        let is_forced = cleaner.lacks_controller_manager().await;
-        let can_finalize = is_forced && served.unavailable.is_empty();
+        let can_finalize = served.unavailable.is_empty();
         for namespace in terminating {
             let name = &namespace.name;
-            if cleaner
-                .empty_namespace(&served.resources, name, is_forced)
-                .await
+            if cleaner.empty_namespace(&served.resources, name).await
                 && cleaner
                     .finalize(&kind.target.resource, namespace, can_finalize)
                     .await
@@ -170,27 +178,19 @@ enum Removal {
 }
 
 impl Cleaner {
-    /// kube-controller-manager creates this service account in every namespace.
+    /// kube-controller-manager creates a service account in every namespace.
     async fn lacks_controller_manager(&self) -> bool {
-        let account = self
-            .cluster
-            .get_json("/api/v1/namespaces/default/serviceaccounts/default");
-        let result = with_deadline(self.deadline, account).await;
-        result.is_err_and(|failure| failure.code == Code::NotFound)
+        let accounts = namespaced("", "serviceaccounts");
+        has_objects(&self.cluster, &accounts, "default", self.deadline).await == Ok(false)
     }
 
     /// Returns whether lists have shown that the namespace is empty.
-    async fn empty_namespace(
-        &self,
-        resources: &[Resource],
-        namespace: &str,
-        is_forced: bool,
-    ) -> bool {
+    async fn empty_namespace(&self, resources: &[Resource], namespace: &str) -> bool {
         let results = map_concurrently(resources.to_vec(), |resource| {
             let (cleaner, namespace) = (self.clone(), namespace.to_owned());
             async move {
                 cleaner
-                    .empty_collection(Arc::new(resource), &namespace, is_forced)
+                    .empty_collection(Arc::new(resource), &namespace)
                     .await
             }
         });
@@ -204,7 +204,6 @@ impl Cleaner {
         &self,
         resource: Arc<Resource>,
         namespace: &str,
-        is_forced: bool,
     ) -> Result<bool, ApiFailure> {
         let objects = self.list_contents(&resource, namespace).await?;
         if objects.is_empty() {
@@ -212,7 +211,7 @@ impl Cleaner {
         }
         // A cluster without controllers has no kubelet that would confirm the deletion of a pod.
         let options = DeleteOptions {
-            grace_period_seconds: (is_forced && resource.is("", "pods")).then_some(0),
+            grace_period_seconds: resource.is("", "pods").then_some(0),
             ..DeleteOptions::default()
         };
         let scope = Scope::namespace(namespace).labels(MATCH_ALL);
