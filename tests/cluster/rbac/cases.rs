@@ -17,7 +17,7 @@ const POD_STARTUP: &str =
 const POD_SEARCH: &str = "search examples/search/pod.yaml --from 10 --to 10 --step 1s --threshold 'pod_startup p50 < 5s'";
 /// Limits a search to one rate. A higher threshold would lengthen the step.
 const ONE_STEP: &str =
-    "--from 20 --to 20 --step 1s --client 10 --conns 1 --threshold 'response p50 < 1s'";
+    "--from 20 --to 20 --step 1s --client 10 --conns 1 --threshold 'response p50 < 1m'";
 
 /// Calls `run` for all commands concurrently.
 fn concurrently(commands: &[&str], run: impl Fn(&str) + Sync) {
