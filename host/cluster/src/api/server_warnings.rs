@@ -6,6 +6,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use http::{HeaderMap, Uri, header::WARNING};
 use kperf_engine::warning_header::Warnings;
 
+/// Matches all objects, because no object has this label. A search with this selector records no warnings.
+pub(crate) const MATCH_ALL: &str = "!kperf-host.io/nobodys";
+
 static PENDING: Mutex<Warnings> = Mutex::new(Warnings::new());
 
 pub fn pending() -> MutexGuard<'static, Warnings> {
@@ -13,7 +16,7 @@ pub fn pending() -> MutexGuard<'static, Warnings> {
 }
 
 pub(super) fn record(uri: &Uri, headers: &HeaderMap) {
-    // Cleanup searches every resource for our labels, including deprecated resources that the run never used.
+    // The cleanup and the preview search every resource, including deprecated resources that the run never used.
     let is_own_selector = |parameter: &str| {
         parameter.starts_with("labelSelector=") && parameter.contains("kperf-host.io")
     };

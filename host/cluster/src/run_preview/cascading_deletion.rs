@@ -9,6 +9,7 @@ use super::{AffectedObject, Effect, Evidence, Inspector};
 use crate::api::{
     Scope,
     json_accessors::{array_items, string_or_empty},
+    server_warnings::MATCH_ALL,
 };
 
 const CRDS: &str = "customresourcedefinitions.apiextensions.k8s.io";
@@ -52,7 +53,7 @@ impl Inspector {
                 continue;
             };
             for namespace in scopes {
-                let scope = Scope::namespace(namespace);
+                let scope = Scope::namespace(namespace).labels(MATCH_ALL);
                 let listed = self
                     .query(self.cluster.list_metadata(&resource, &scope))
                     .await;

@@ -8,10 +8,11 @@ use std::{
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::label_search::{MATCH_ALL, fold_metadata};
+use super::label_search::fold_metadata;
 use crate::api::{
     ApiFailure, Cluster, Code, Resource, Scope,
     json_accessors::{array_items, full_name, string_or_empty},
+    server_warnings::MATCH_ALL,
 };
 
 const LIST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::{
     inventory::Inventory,
-    label_search::{MATCH_ALL, discover, fold_metadata, map_concurrently, retry_until},
+    label_search::{discover, fold_metadata, map_concurrently, retry_until},
     listed_object::{ListedObject, Status, add_dependents, owners_of_finalizer_objects},
     listing::Cleaner,
     targets::{MAX_LISTED_NAMESPACES, Target},
@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     access::{ledger::WHOLE_CLUSTER, load_objects::Containers, run_id::RUN_LABEL},
-    api::{ApiFailure, Code, Resource, Scope, count_objects},
+    api::{ApiFailure, Code, Resource, Scope, count_objects, server_warnings::MATCH_ALL},
     server_metrics::is_extension_group,
 };
 

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::{
     adoption::pods,
-    label_search::{MATCH_ALL, is_transient, map_concurrently, review_permission, with_deadline},
+    label_search::{is_transient, map_concurrently, review_permission, with_deadline},
     listed_object::{ListedObject, Status},
     listing::{Cleaner, Listing},
     wave::is_namespace,
@@ -20,7 +20,7 @@ use crate::{
         grant::Verb,
         run_id::{RunId, SETUP_LABEL},
     },
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, server_warnings::MATCH_ALL},
     session::run_objects::Origin,
 };
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{
     adoption::{may_adopt, pods, replica_sets},
     inventory::Inventory,
-    label_search::{MATCH_ALL, discover, fold_metadata, retry_until, with_deadline},
+    label_search::{discover, fold_metadata, retry_until, with_deadline},
     listed_object::{ListedObject, Status},
     listing::Cleaner,
     report::{MAX_NAMES_IN_MESSAGE, join_names},
@@ -19,6 +19,7 @@ use crate::{
     api::{
         ApiFailure, Code, Resource, Scope,
         json_accessors::{array_items, string_or_empty},
+        server_warnings::MATCH_ALL,
     },
 };
 

@@ -22,8 +22,6 @@ const CONCURRENCY: usize = 16;
 /// The delay between two passes over the same kinds.
 pub(super) const BACKOFF: Backoff =
     Backoff::new(Duration::from_millis(200), Duration::from_secs(1));
-/// Matches all objects, because no object has this label.
-pub(super) const MATCH_ALL: &str = "!kperf-host.io/nobodys";
 
 /// Runs a task for each item, up to [`CONCURRENCY`] at a time. Returns the results in the order of completion.
 pub(crate) async fn map_concurrently<T, F>(items: Vec<T>, task: impl Fn(T) -> F) -> Vec<F::Output>

@@ -9,7 +9,7 @@ use super::{
     adoption::{namespaced, pods},
     deletion::delete_each,
     inventory::{Inventory, NAMESPACES},
-    label_search::{MATCH_ALL, discover, fold_metadata, map_concurrently, with_deadline},
+    label_search::{discover, fold_metadata, map_concurrently, with_deadline},
     listed_object::{
         ListedObject, NamespaceState, Status, namespace_finalizers, waits_only_for_discovery,
     },
@@ -17,6 +17,7 @@ use super::{
 };
 use crate::api::{
     ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, json_accessors::string_or_empty,
+    server_warnings::MATCH_ALL,
 };
 
 /// The namespace controller starts five seconds after a deletion, and sets its conditions after one pass over all kinds.
