@@ -1,16 +1,22 @@
 //! Results and repetitions of gates that have only `--vary` and `--tolerance 10%`.
 
-use std::path::Path;
+use std::{fs, path::Path, time::Duration};
 
 use anyhow::Context as _;
 use clap::Args;
 use kperf_control_plane::{Client, ControlPlane, Options};
-use kperf_tests::{Kperf, synthetic_gates::Rates};
+use kperf_tests::{
+    Kperf,
+    fault_injection::{Delay, TcpProxy},
+    synthetic_gates::Rates,
+};
 use run_result::experiment::Table;
 use serde_json::json;
 
-/// The ConfigMaps in each namespace. A list also has a fixed cost, so a slowdown of 25% needs more than 25% more objects.
-const NAMESPACES: [(&str, u32); 3] = [("baseline", 200), ("equal", 200), ("slower", 264)];
+const CONFIG_MAPS: u32 = 200;
+const LIST_PATH: &str = "/api/v1/namespaces/default/configmaps";
+/// The network delay of each variant in milliseconds. The server adds about 5 ms, so `slower` takes about 25% longer.
+const DELAYS_MS: [(&str, u64); 3] = [("baseline", 15), ("equal", 15), ("slower", 20)];
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -49,14 +55,21 @@ fn synthetic(gates: u32) {
     }
 }
 
-/// One client lists the ConfigMaps of a namespace in a closed loop. The variants differ in the namespace.
+/// One client lists the ConfigMaps in a closed loop. Each variant reaches the server through its own proxy.
 fn real(binary: &Path, gates: u32, requests: u32) -> anyhow::Result<()> {
     let control_plane = ControlPlane::start(Options::api_server().dedicated())?;
     create_objects(control_plane.client()?)?;
-    let list = json!({"request": {"name": "list", "path": "/api/v1/namespaces/$space/configmaps"}});
+    let admin_kubeconfig = fs::read_to_string(control_plane.kubeconfig())?;
+    let mut proxies = Vec::new();
+    for (variant, delay_ms) in DELAYS_MS {
+        let proxy = TcpProxy::start(vec![control_plane.port()?])?;
+        let delay = Delay::Constant(Duration::from_millis(delay_ms));
+        proxy.slowdown().set(Some(delay));
+        proxies.push((variant, proxy));
+    }
+    let list = json!({"request": {"name": "list", "path": LIST_PATH}});
     let profile = json!({
         "version": 1,
-        "variables": {"space": "baseline"},
         "specs": [{"rate": 0, "client": 1, "conns": 1, "total": requests, "requests": [list]}],
     });
     println!("| candidate | repetitions | change of p50 | noise of p50 | result |");
@@ -64,11 +77,17 @@ fn real(binary: &Path, gates: u32, requests: u32) -> anyhow::Result<()> {
         for candidate in ["equal", "slower"] {
             let kperf = Kperf::new(&binary.to_string_lossy());
             kperf.write("load.json", &profile.to_string());
-            let vary = format!("--vary=space=baseline,{candidate}");
+            for (variant, proxy) in &proxies {
+                let url = format!("https://127.0.0.1:{}", proxy.port());
+                kperf.write(
+                    variant,
+                    &admin_kubeconfig.replace(control_plane.url(), &url),
+                );
+            }
+            let vary = format!("--vary=kubeconfig=baseline,{candidate}");
             let output = kperf
                 .command(&["run", "load.json", &vary, "--tolerance=10%"])
-                .args(["--output=json=table.json", "--kubeconfig"])
-                .arg(control_plane.kubeconfig())
+                .arg("--output=json=table.json")
                 .output()?;
             let stderr = String::from_utf8_lossy(&output.stderr);
             anyhow::ensure!(kperf.path("table.json").exists(), "{stderr}");
@@ -104,17 +123,9 @@ fn describe(table: &Table) -> Option<String> {
 }
 
 fn create_objects(client: &Client) -> anyhow::Result<()> {
-    for (namespace, count) in NAMESPACES {
-        let object = json!({"metadata": {"name": namespace}});
-        client
-            .post("/api/v1/namespaces", &object)?
-            .error_for_status()?;
-        let path = format!("/api/v1/namespaces/{namespace}/configmaps");
-        for index in 0..count {
-            let object =
-                json!({"metadata": {"name": format!("cm-{index}")}, "data": {"key": "value"}});
-            client.post(&path, &object)?.error_for_status()?;
-        }
+    for index in 0..CONFIG_MAPS {
+        let object = json!({"metadata": {"name": format!("cm-{index}")}, "data": {"key": "value"}});
+        client.post(LIST_PATH, &object)?.error_for_status()?;
     }
     Ok(())
 }
