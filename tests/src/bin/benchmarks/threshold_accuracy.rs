@@ -115,7 +115,11 @@ impl Kind {
             "--server-metrics=off",
             "--output=json=report.json",
         ];
-        arguments.extend((!matches!(self, Self::Gate)).then_some(faults.as_str()));
+        arguments.push(match self {
+            // The variants of a healthy gate are the same test.
+            Self::Gate => "--lenient",
+            _ => &faults,
+        });
         let stderr = kperf
             .command(&arguments)
             .output()
