@@ -35,7 +35,7 @@ impl Experiment<'_> {
                 Workload::Load(load) => load.writes(&job, &target)?,
                 Workload::Benchmark(plan) => benchmark::writes(&job, plan, &target, live)?,
             };
-            changes.add(&writes, &target, stop)?;
+            changes.add(&writes, &job.setup, &target, stop)?;
         }
         let mut variants = self.variants.iter();
         let has_commands = variants.any(|variant| variant.commands().next().is_some());

@@ -11,7 +11,10 @@ use kperf_engine::StopSignal;
 use tokio::sync::oneshot;
 
 use super::{
-    preview::{UNKNOWN_OBJECTS, aborted, inspect, print_caveats, print_objects, probe},
+    preview::{
+        UNKNOWN_OBJECTS, aborted, format_conflicts, inspect, print_caveats, print_objects, probe,
+    },
+    setup::Setup,
     target::RunTarget,
 };
 use crate::{
@@ -57,9 +60,11 @@ pub struct ForeignChanges {
 
 impl ForeignChanges {
     /// Adds the changes of a run's writes. Sends no request if they address no object that may exist.
+    /// Fails if the set-up would create one of the affected objects, because consent would not help.
     pub fn add(
         &mut self,
         writes: &Intents,
+        setup: &Setup,
         target: &RunTarget,
         stop: &StopSignal,
     ) -> Result<(), ExitError> {
@@ -78,6 +83,13 @@ impl ForeignChanges {
         if objects.iter().all(is_unverified) {
             // Consent would not help with an unreachable server.
             probe(target)?;
+        }
+        let names: BTreeSet<&str> = objects.iter().map(|object| object.name.as_str()).collect();
+        let conflicts = inspect(target, stop, async |inspector| {
+            setup.find_conflicts_among(&names, inspector).await
+        })?;
+        if !conflicts.is_empty() {
+            return Err(Exit::Usage.with_error(anyhow!(format_conflicts(conflicts))));
         }
         self.objects.extend(objects);
         for caveat in writes.caveats() {

@@ -67,7 +67,8 @@ fn check<W: Preflight>(
     if choice.consent() == Consent::Pending {
         let mut changes = ForeignChanges::default();
         for (job, workload) in plans.iter() {
-            changes.add(&workload.writes(job, &target, live)?, &target, stop)?;
+            let writes = workload.writes(job, &target, live)?;
+            changes.add(&writes, &job.setup, &target, stop)?;
         }
         let consent = changes.confirm(stop)?;
         for (job, _) in plans {

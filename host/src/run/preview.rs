@@ -293,12 +293,7 @@ fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
         print_message("found no existing object that the run would modify or delete");
     }
     if !preview.conflicts.is_empty() {
-        let mut lines = truncated(preview.conflicts.clone(), MAX_OBJECTS);
-        lines.push(EXISTING_OBJECT_HINT.to_owned());
-        warn(format_list(
-            "the run would fail, because objects of the set-up already exist:",
-            lines,
-        ));
+        warn(format_conflicts(preview.conflicts.clone()));
     }
     if !preview.exceeded_quotas.is_empty() {
         warn(format_list(
@@ -326,6 +321,15 @@ fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
         ));
     }
     print_caveats(intents);
+}
+
+pub(super) fn format_conflicts(conflicts: Vec<String>) -> String {
+    let mut lines = truncated(conflicts, MAX_OBJECTS);
+    lines.push(EXISTING_OBJECT_HINT.to_owned());
+    format_list(
+        "the run would fail, because objects of the set-up already exist:",
+        lines,
+    )
 }
 
 /// Runs queries until they are finished or the user aborts.

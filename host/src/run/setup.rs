@@ -54,6 +54,8 @@ const MAX_PLAN_STEPS: usize = 50;
 /// A dry run checks whether this many objects exist, and at most `MAX_CHECKED_COPIES` of each manifest.
 const MAX_CHECKED_OBJECTS: usize = 200;
 const MAX_CHECKED_COPIES: u64 = 10;
+/// Maximum number of copies of a manifest whose names are compared with those of existing objects.
+const MAX_COMPARED_COPIES: u64 = 1000;
 pub(super) const EXISTING_OBJECT_HINT: &str = "the set-up never changes an existing object: delete the object, remove it from the file, or put `$run` into its name";
 
 /// A validated set-up. The default does nothing.
@@ -411,15 +413,42 @@ impl Setup {
 
     /// Describes the existing objects that would fail the set-up. Skips objects that the user is not permitted to get.
     pub(super) async fn find_conflicts(&self, inspector: &mut Inspector) -> Vec<String> {
+        let mut objects = self.unshared_copies(MAX_CHECKED_COPIES);
+        objects.truncate(MAX_CHECKED_OBJECTS);
+        self.find_existing(objects, inspector).await
+    }
+
+    /// Like [`Self::find_conflicts`], for the objects of the set-up that have one of these names.
+    pub(super) async fn find_conflicts_among(
+        &self,
+        names: &BTreeSet<&str>,
+        inspector: &mut Inspector,
+    ) -> Vec<String> {
+        let copies = self.unshared_copies(MAX_COMPARED_COPIES).into_iter();
+        let objects = copies
+            .filter(|(template, index)| names.contains(apply::name(&template.render(*index))))
+            .take(MAX_CHECKED_OBJECTS);
+        self.find_existing(objects.collect(), inspector).await
+    }
+
+    /// Returns up to `limit` indices of each template, except for CRDs and namespaces, which may already exist.
+    fn unshared_copies(&self, limit: u64) -> Vec<(&ObjectTemplate, u64)> {
         let mut objects = Vec::new();
-        for index in 0..MAX_CHECKED_COPIES {
+        for index in 0..limit {
             let templates = self.templates().filter(|template| {
                 index < template.count
                     && !matches!(template.first().kind.as_str(), CRD_KIND | "Namespace")
             });
             objects.extend(templates.map(|template| (template, index)));
         }
-        objects.truncate(MAX_CHECKED_OBJECTS);
+        objects
+    }
+
+    async fn find_existing(
+        &self,
+        objects: Vec<(&ObjectTemplate, u64)>,
+        inspector: &mut Inspector,
+    ) -> Vec<String> {
         let new_namespace = self.namespace().filter(|_| !self.namespace_exists);
         let mut conflicts = Vec::new();
         for (template, index) in objects {

@@ -114,7 +114,7 @@ impl Request {
             None => format!("{method} {display_path}"),
         };
         let is_deletion = method == "DELETE" && !is_dry_run;
-        let mut template = Template::new(name, method, path.to_placeholder_text());
+        let mut template = Template::new(name, method, scope.created.default_path(&path));
         for (name, value) in headers.constant {
             template = template.header(name, value);
         }

@@ -2,7 +2,7 @@
 //!
 //! Cleanup deletes what has the label, so the label must never reach an object that the run did not create.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_formats::json_pointer::Segment;
 use kperf_sdk::generator::prelude::*;
@@ -27,6 +27,8 @@ pub(crate) struct CreatedObjects {
     steps: BTreeMap<String, usize>,
     /// The paths that contain each captured variable, by its slot.
     dependents: BTreeMap<usize, Vec<String>>,
+    /// The paths whose name is captured from the response to the create. Any other name may be that of an existing object.
+    confirmed: BTreeSet<String>,
 }
 
 impl CreatedObjects {
@@ -37,9 +39,34 @@ impl CreatedObjects {
         self.steps.insert(path, step);
     }
 
+    /// Like [`Self::insert`], for a path whose name is captured from the response of `step`.
+    pub(crate) fn insert_confirmed(&mut self, path: String, step: usize) {
+        self.confirmed.insert(path.clone());
+        self.insert(path, step);
+    }
+
+    /// Returns the default path of a template. `$created` stands for a name that is captured from the response to a
+    /// create, which shows the host that the request cannot reach an existing object.
+    pub(crate) fn default_path(&self, path: &Pattern) -> String {
+        let text = path.to_placeholder_text();
+        let mut segments: Vec<String> = text.split('/').map(str::to_owned).collect();
+        let key = path_key(path);
+        let ends = key.match_indices('/').map(|(end, _)| end);
+        for (segment, end) in segments.iter_mut().zip(ends.chain([key.len()])) {
+            if key
+                .get(..end)
+                .is_some_and(|prefix| self.confirmed.contains(prefix))
+            {
+                *segment = segment.replacen("$captured", "$created", 1);
+            }
+        }
+        segments.join("/")
+    }
+
     pub(crate) fn remove_dependents(&mut self, slot: usize) {
         for path in self.dependents.remove(&slot).unwrap_or_default() {
             self.steps.remove(&path);
+            self.confirmed.remove(&path);
         }
     }
 }

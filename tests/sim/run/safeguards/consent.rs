@@ -229,6 +229,67 @@ fn names_from_responses_need_consent_outside_own_namespace() {
 }
 
 #[test]
+fn load_examples_need_no_consent_in_existing_namespace() {
+    let production = Production::new();
+    for name in ["load", "workflow"] {
+        let _ = production.run(&format!("new {name}")).assert_exit_code(0);
+        let output = production.run(&format!("run {name}.yaml --namespace shop --duration 1s"));
+        // The latency thresholds depend on the speed of the machine.
+        assert!(matches!(output.code, Some(0 | 3)), "{output:?}");
+    }
+}
+
+/// A simulated response fails the check, so the preview knows the last step only from its template.
+#[test]
+fn step_after_check_needs_consent_unless_its_iteration_created_the_object() {
+    let production = Production::new();
+    let maps = "/api/v1/namespaces/$namespace/configmaps";
+    let secrets = "/api/v1/namespaces/$namespace/secrets";
+    for (variable, target, exit_code) in [
+        ("other", format!("{maps}/$own"), 0),
+        ("other", format!("{maps}/$other"), 2),
+        ("own", format!("{maps}/$own"), 2),
+        ("other", format!("{secrets}/$own"), 2),
+    ] {
+        let steps = json!([
+            {
+                "method": "POST", "path": maps, "body": {"metadata": {"generateName": "map-"}},
+                "capture": {"own": "/metadata/name"},
+            },
+            {
+                "method": "GET", "path": format!("{maps}/settings-3"),
+                "capture": {variable: "/metadata/name", "app": "/metadata/labels/app"},
+                "check": {"app": {"equals": "shop"}},
+            },
+            {"method": "DELETE", "path": target},
+        ]);
+        production.write_profile("steps.yaml", &json!({"name": "life", "steps": steps}));
+        let output = production.run("run steps.yaml --namespace shop");
+        let output = output.assert_exit_code(exit_code);
+        assert_eq!(
+            output.stderr.contains("add --yes"),
+            exit_code == 2,
+            "{output:?}"
+        );
+        assert!(production.has_config_map("settings-3"));
+    }
+}
+
+#[test]
+fn existing_object_of_setup_is_reported_instead_of_consent() {
+    let production = Production::new();
+    production.create_config_map("map-30", "shop");
+    let _ = production.run("new load").assert_exit_code(0);
+    let before = production.write_count();
+    let output = production.run("run load.yaml --namespace shop");
+    assert!(!output.stderr.contains("--yes"), "{output:?}");
+    output
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["set-up already exist", "ConfigMap shop/map-30"]);
+    assert_eq!(production.write_count(), before);
+}
+
+#[test]
 fn benchmark_spares_object_that_appears_after_preview() {
     let production = Production::new();
     let [started, created] = ["started", "created"].map(|name| production.kperf.path(name));

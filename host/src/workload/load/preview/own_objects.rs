@@ -9,8 +9,9 @@ use kperf_engine::request::Template;
 
 use crate::workload::load::workflow_sampling::CREATED_NAME;
 
-/// How the default path of a built-in generator shows a name that differs in every run.
-const UNIQUE_PLACEHOLDER: &str = "$unique";
+/// How the default path of a built-in generator shows a name that differs in every run, and a name that is captured from the
+/// response to a create of the same iteration.
+const NEW_NAME_PLACEHOLDERS: [&str; 2] = ["$unique", "$created"];
 
 /// Returns whether the requests of a template may modify, adopt or delete an object, according to its method and default path.
 pub(in crate::workload::load) fn is_change(template: &Template) -> bool {
@@ -24,7 +25,7 @@ pub(in crate::workload::load) fn is_change(template: &Template) -> bool {
 pub(super) fn has_new_target(template: &Template, run: &str) -> bool {
     default_request(template).is_some_and(|request| {
         let mut names = request.namespace.into_iter().chain(request.name);
-        names.any(|name| is_new(name, run) || is_unique(name))
+        names.any(|name| is_new(name, run) || has_new_name_placeholder(name))
     })
 }
 
@@ -39,10 +40,12 @@ pub(super) fn is_new(name: &str, run: &str) -> bool {
 }
 
 /// A longer placeholder, such as `$unique_name`, stands for a captured value.
-fn is_unique(name: &str) -> bool {
+fn has_new_name_placeholder(name: &str) -> bool {
     let continues = |next: char| next.is_ascii_alphanumeric() || next == '_';
-    let mut remainders = name.split(UNIQUE_PLACEHOLDER).skip(1);
-    remainders.any(|rest| !rest.starts_with(continues))
+    NEW_NAME_PLACEHOLDERS
+        .into_iter()
+        .flat_map(|placeholder| name.split(placeholder).skip(1))
+        .any(|rest| !rest.starts_with(continues))
 }
 
 fn default_request(template: &Template) -> Option<Request<'_>> {

@@ -89,7 +89,7 @@ impl Step {
         for (&slot, selector) in slots.iter().zip(config.capture.values()) {
             if let Some(creation) = creation.filter(|_| selector == "/metadata/name") {
                 let path = creation.path_of(&Pattern::captured_key(slot));
-                scope.created.insert(path, step);
+                scope.created.insert_confirmed(path, step);
             }
         }
         let mut checks = Vec::new();
