@@ -173,6 +173,14 @@ fn unlisted_kinds(
     is_past_half_time: bool,
     has_controller: bool,
 ) -> Vec<Blocker> {
+    let blocker = |is_rejected| Blocker {
+        wave: Wave::Definitions,
+        has_finalizers: true,
+        oldest: None,
+        is_stalled: true,
+        is_rejected,
+    };
+    let has_kept_kind = has_controller && inventory.ownership.has_unlisted_objects;
     inventory
         .gaps()
         .filter(|(kind, namespace, gap)| {
@@ -182,13 +190,8 @@ fn unlisted_kinds(
             (has_controller && gap.is_in_ledger && !is_contained)
                 || (is_transient(&gap.failure) && !is_past_half_time)
         })
-        .map(|(_, _, gap)| Blocker {
-            wave: Wave::Definitions,
-            has_finalizers: true,
-            oldest: None,
-            is_stalled: true,
-            is_rejected: !is_transient(&gap.failure),
-        })
+        .map(|(_, _, gap)| blocker(!is_transient(&gap.failure)))
+        .chain(has_kept_kind.then(|| blocker(true)))
         .collect()
 }
 

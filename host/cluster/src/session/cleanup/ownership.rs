@@ -18,6 +18,8 @@ pub(super) struct Ownership {
     pub(super) kept: Vec<(LeftoverObject, String)>,
     /// The kept objects and their dependents.
     kept_uids: HashSet<String>,
+    /// Whether a kept CRD may have objects of the run that cannot be listed.
+    pub(super) has_unlisted_objects: bool,
 }
 
 impl Inventory {
@@ -93,6 +95,8 @@ impl Inventory {
         let message = format!("kept {resource} {}, because {reason}", object.full_name());
         self.ownership.kept.push((leftover, message));
         self.ownership.kept_uids.insert(object.uid.clone());
+        let unlisted = self.containers_with_unlisted_objects();
+        self.ownership.has_unlisted_objects |= unlisted.definitions.contains(&object.full_name());
         self.containers.definitions.remove(&object.full_name());
     }
 }
