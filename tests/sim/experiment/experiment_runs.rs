@@ -554,8 +554,10 @@ experiment: {columns: [errors ratio]}
 specs: [{total: 60, requests: [{request: {path: /api/v1/nodes/node-1}}, {request: {path: /api/v1/nodes/missing}}]}]");
         let _ = run(&kperf, &[&[SIM], placement].concat()).assert_exit_code(3);
         let thresholds = &kperf.json("out/001.json")["thresholds"];
-        assert_eq!(thresholds.as_array().unwrap().len(), 1);
-        assert_eq!(thresholds[0]["passed"], false);
+        let own = thresholds.as_array().unwrap().iter();
+        let own = Vec::from_iter(own.filter(|threshold| threshold["implicit"] != true));
+        assert_eq!(own.len(), 1);
+        assert_eq!(own[0]["passed"], false);
     }
 }
 

@@ -207,7 +207,7 @@ async fn load_requests_may_write_only_in_own_namespaces() {
         (
             "PATCH",
             "/api/v1/namespaces/mine",
-            "may modify objects only",
+            "create:namespaces/privileged",
         ),
         ("PATCH", "/api/v1/nodes/n", "may modify objects only"),
         ("GET", "/metrics", "no grant can allow"),

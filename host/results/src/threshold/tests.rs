@@ -377,7 +377,7 @@ fn detects_metric_names_that_load_tests_do_not_report() {
 }
 
 #[test]
-fn duration_in_threshold_must_be_one_number_with_a_unit() {
+fn duration_in_threshold_needs_a_unit() {
     let parse = |time: &str| ThresholdSpec::parse(&format!("response p99 < {time}"));
     for (time, seconds) in [
         ("0.5ns", 5e-10),
@@ -387,10 +387,11 @@ fn duration_in_threshold_must_be_one_number_with_a_unit() {
         (".5s", 0.5),
         ("2m", 120.0),
         ("1.5h", 5400.0),
+        ("1m30s", 90.0),
     ] {
         assert_eq!(parse(time).unwrap().limit, seconds, "{time}");
     }
-    for time in ["5", "+1s", "-1s", "1m30s", "1d", "7\u{3bc}s"] {
+    for time in ["5", "+1s", "-1s", "1m30", "1d", "7\u{3bc}s"] {
         assert!(parse(time).is_err(), "{time}");
     }
 }
@@ -572,10 +573,4 @@ fn labelled_server_event_is_zero_only_if_the_scrapes_would_show_it() {
     ] {
         assert_eq!(measured(failed_pods, &[hiding]), None);
     }
-}
-
-#[test]
-fn limit_may_be_a_compound_duration() {
-    let spec = ThresholdSpec::parse("response p99 < 1m30s").unwrap();
-    assert_eq!((spec.limit, spec.unit), (90.0, Unit::Seconds));
 }

@@ -14,6 +14,10 @@ use crate::{
 /// Also checks that a second migration changes nothing.
 #[track_caller]
 fn migrated(mut report: Report) -> Report {
+    let migrate = |report: &mut Report| {
+        report.revision = 0;
+        crate::stored_report::migration::migrate(report);
+    };
     migrate(&mut report);
     let mut again = report.clone();
     migrate(&mut again);
