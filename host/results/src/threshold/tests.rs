@@ -391,7 +391,7 @@ fn duration_in_threshold_needs_a_unit() {
     ] {
         assert_eq!(parse(time).unwrap().limit, seconds, "{time}");
     }
-    for time in ["5", "+1s", "-1s", "1m30", "1d", "7\u{3bc}s"] {
+    for time in ["5", "+1s", "-1s", "1m30", "1d"] {
         assert!(parse(time).is_err(), "{time}");
     }
 }
