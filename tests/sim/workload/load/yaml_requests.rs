@@ -41,7 +41,7 @@ impl Cluster {
             kperf: &self.kperf,
             kubeconfig: self.server.kubeconfig(),
         };
-        cli.run("run p.yaml --yes --output json=r.json")
+        cli.run("run p.yaml --yes --keep --output json=r.json")
             .assert_exit_code(code);
         self.kperf.json("r.json")
     }
