@@ -97,7 +97,12 @@ fn every_verb_has_its_effect() {
         ("verb: apply, force: true", "d: $$5", json!({"d": "$5"})),
         ("verb: deletecollection", "", Value::Null),
     ] {
-        cluster.send(1, &format!("{options}, {}", manifest(data)));
+        let mut request = format!("{options}, {}", manifest(data));
+        if ["verb: list", "verb: deletecollection"].contains(&options) {
+            // A collection has neither a name nor data.
+            request = request.replace("name: 'm', ", "").replace(", data: {}", "");
+        }
+        cluster.send(1, &request);
         let stored = cluster.maps().pop().unwrap_or_default();
         assert_eq!(stored["data"], expected, "{options}");
     }
