@@ -7,17 +7,14 @@
 )]
 
 use clap::{Parser, Subcommand};
+use kperf_input::{duration::parse_seconds_or_duration, units};
+use kperf_process::exit_code::{Exit, ExitError};
+use kperf_run::{earlier_reports, output::live_progress::LiveView, signals};
 
 use self::help::CommandExt as _;
 pub use self::{
     load_flags::{EngineArgs, LoadArgs},
     target_flags::TargetArgs,
-};
-use crate::{
-    input::{duration::parse_seconds_or_duration, units},
-    output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError},
-    run::{earlier_reports, signals},
 };
 
 pub mod bench;
@@ -204,8 +201,8 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         cli.plain |= args.is_plain();
     }
     logging::init(cli.verbose, cli.plain);
-    crate::terminal::summary::init(cli.verbose > 0, cli.plain);
-    crate::terminal::slow_step::init(cli.plain);
+    kperf_process::terminal::summary::init(cli.verbose > 0, cli.plain);
+    kperf_process::terminal::slow_step::init(cli.plain);
     let live = LiveView::new(cli.plain);
     if cli.command.may_run_test() {
         signals::start_listener();

@@ -2,13 +2,10 @@
 
 use std::process::ExitCode;
 
-use kperf_host::{
-    cli::{dispatch, usage_errors},
-    plugins,
-    process::open_file_limit,
-    run::server_warnings,
-    terminal,
-};
+use kperf_host::cli::{dispatch, usage_errors};
+use kperf_input::plugins;
+use kperf_process::{open_file_limit, terminal};
+use kperf_run::server_warnings;
 
 /// TLS allocates for every record. With 64 KiB bodies, mimalloc saves 5 to 10 % CPU (measured with `compare cost`).
 #[global_allocator]

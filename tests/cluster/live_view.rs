@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use kperf_host::terminal::full_screen::FullScreen;
+use kperf_process::terminal::full_screen::FullScreen;
 use kperf_tests::{Kperf, eventually, kperf, repo_root, require_programs};
 
 /// `script` from util-linux runs a program in a pseudo-terminal and records its output.

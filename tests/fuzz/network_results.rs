@@ -3,8 +3,8 @@
 
 use std::time::SystemTime;
 
-use kperf_host::workload::network_benchmark::{PassCriteria, conclude, run_facts};
 use kperf_network::ResultsFile;
+use kperf_network_benchmark::{PassCriteria, conclude, run_facts};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {

@@ -3,8 +3,7 @@
 
 use std::path::Path;
 
-use kperf_host::input::overrides::Overrides;
-use kperf_host::input::profile;
+use kperf_input::{overrides::Overrides, profile};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|text: &str| {

@@ -13,30 +13,33 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::anyhow;
 use clap::{Args, FromArgMatches as _};
 use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
+use kperf_experiment::Experiment;
+pub use kperf_input::plugins::catalog::scenarios;
+use kperf_input::{
+    overrides::Override,
+    plugins::{Plugins, shorthands, suggest_only},
+};
+use kperf_plan::{Input, Mode, Resolver, RunRequest, Warning, Workload};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::FailureLimit;
-use kperf_runtime::World;
-
-pub use self::{args::BenchArgs, schema_flags::command};
-pub use crate::plugins::catalog::scenarios;
-use crate::{
-    cli::{
-        EngineArgs, LoadArgs,
-        experiment_flags::{CommandLine, ExperimentArgs},
-        given_flags::GivenFlags,
-        node_affinity_flags,
-        run_flags::{AllowArgs, CommonArgs},
-    },
-    experiment::Experiment,
-    input::overrides::Override,
+use kperf_run::{
+    earlier_reports,
     output::{
         live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
         sink::Destination,
     },
-    plan::{Input, Mode, Resolver, RunRequest, Warning, Workload},
-    plugins::{Plugins, shorthands, suggest_only},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{earlier_reports, signals},
-    workload::benchmark::{KperfResult, PoolPlacement},
+    signals,
+};
+use kperf_runtime::World;
+use kperf_workloads::benchmark::{KperfResult, PoolPlacement};
+
+pub use self::{args::BenchArgs, schema_flags::command};
+use crate::cli::{
+    EngineArgs, LoadArgs,
+    experiment_flags::{CommandLine, ExperimentArgs},
+    given_flags::GivenFlags,
+    node_affinity_flags,
+    run_flags::{AllowArgs, CommonArgs},
 };
 
 pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {

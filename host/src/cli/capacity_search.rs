@@ -3,17 +3,15 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Arg, Args};
+use kperf_input::units::{parse_percent, parse_rate};
+use kperf_plan::{RunRequest, SearchOptions};
+use kperf_process::exit_code::{Exit, ExitError};
+use kperf_run::output::live_progress::LiveView;
 
 use super::{
     experiment_flags::{CommandLine, ExperimentArgs},
     misplaced_arguments,
     run_flags::{AllowArgs, LoadRunArgs},
-};
-use crate::{
-    input::units::{parse_percent, parse_rate},
-    output::live_progress::LiveView,
-    plan::{RunRequest, SearchOptions},
-    process::exit_code::{Exit, ExitError},
 };
 
 const DEFAULT_FROM: f64 = 100.0;

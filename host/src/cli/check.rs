@@ -3,6 +3,10 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
+use kperf_input::units::parse_factor;
+use kperf_plan::{CheckOptions, Input, RunRequest};
+use kperf_process::exit_code::{Exit, ExitError, bail_usage};
+use kperf_run::output::live_progress::LiveView;
 
 use super::{
     EngineArgs, TargetArgs,
@@ -13,12 +17,6 @@ use super::{
     output_flags::OutputArgs,
     run_flags::{CommonArgs, defaults},
     server_metrics_flags::ServerArgs,
-};
-use crate::{
-    input::units::parse_factor,
-    output::live_progress::LiveView,
-    plan::{CheckOptions, Input, RunRequest},
-    process::exit_code::{Exit, ExitError, bail_usage},
 };
 
 #[derive(Clone, Debug, Args)]

@@ -9,20 +9,17 @@ use kperf_cluster::{
     access::{cleanup_scope::CleanupScope, ledger::WHOLE_CLUSTER},
     session::cleanup::RunObjects,
 };
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
+};
+use kperf_run::{cleanup_command::CLUSTER_SCOPE_VALUE, leftovers, output::live_progress::LiveView};
 
-use crate::{
-    cli::{
-        TargetArgs,
-        cluster_connection::{ClusterConnection, connect},
-        namespace_flag::parse_namespace,
-        plugin::Format,
-    },
-    output::live_progress::LiveView,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::{cleanup_command::CLUSTER_SCOPE_VALUE, leftovers},
+use crate::cli::{
+    TargetArgs,
+    cluster_connection::{ClusterConnection, connect},
+    namespace_flag::parse_namespace,
+    plugin::Format,
 };
 
 mod list;

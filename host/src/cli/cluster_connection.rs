@@ -1,16 +1,14 @@
 //! Cluster access for commands that manage objects and generate no load.
 
 use kperf_engine::StopSignal;
-
-pub use crate::run::target::ClusterConnection;
-use crate::{
-    cli::TargetArgs,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::signals,
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
 };
+use kperf_run::signals;
+pub use kperf_run::target::ClusterConnection;
+
+use crate::cli::TargetArgs;
 
 /// Resolves the target and creates a client. Sends no requests.
 pub fn connect(

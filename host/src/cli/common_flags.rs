@@ -4,16 +4,12 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::Context as _;
 use clap::Args;
+use kperf_input::overrides::{Overrides, Parameters};
+use kperf_plan::Warning;
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::threshold::ThresholdSpec;
+use kperf_run::{cleanup::CleanupOptions, output::selection::repeated_keys};
 use kperf_text::flag;
-
-use crate::{
-    input::overrides::{Overrides, Parameters},
-    output::selection::repeated_keys,
-    plan::Warning,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::cleanup::CleanupOptions,
-};
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct ParameterArgs {

@@ -6,27 +6,28 @@ use std::{path::PathBuf, slice, time::SystemTime};
 use anyhow::bail;
 use clap::Args;
 use kperf_formats::finding_subjects::DETAIL;
-use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
-use kperf_results::{
-    compare::{Tolerance, compare, history},
-    terminal_summary::{Field, Layout, ResultLine, SIMULATOR_NOTICE, Tone, write_findings},
-};
-
-use crate::{
-    cli::output_flags::{self, OutputArgs},
-    input::report_files::expand_paths,
-    output::{
-        live_progress::LiveView,
-        run_exporters::{ExportTarget, Exporters},
-    },
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::run_id,
+use kperf_input::{plugins::Plugins, report_files::expand_paths};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal::{
         self,
         summary::{self, Summary},
     },
 };
+use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
+use kperf_results::{
+    compare::{Tolerance, compare, history},
+    terminal_summary::{Field, Layout, ResultLine, SIMULATOR_NOTICE, Tone, write_findings},
+};
+use kperf_run::{
+    output::{
+        live_progress::LiveView,
+        run_exporters::{ExportTarget, Exporters},
+    },
+    run_id,
+};
+
+use crate::cli::output_flags::{self, OutputArgs};
 
 mod comparison_table;
 mod history_table;

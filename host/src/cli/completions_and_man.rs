@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Args, Command, CommandFactory as _};
 use clap_complete::Shell;
-
-use crate::{
-    cli::Cli,
-    process::exit_code::{Exit, ExitError, OrExit as _},
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
+
+use crate::cli::Cli;
 
 /// Prints the completion script for a shell.
 pub fn completions(args: &CompletionsArgs) -> Result<Exit, ExitError> {

@@ -4,12 +4,10 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use kperf_cluster::provisioning::dataset::{DataKind, DataSpec};
+use kperf_process::exit_code::{Exit, ExitError};
+use kperf_run::output::live_progress::LiveView;
 
-use crate::{
-    cli::{TargetArgs, table::ListFormat},
-    output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError},
-};
+use crate::cli::{TargetArgs, table::ListFormat};
 
 mod datasets;
 

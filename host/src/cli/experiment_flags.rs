@@ -7,21 +7,18 @@ use clap::{
     Arg, ArgAction, ArgMatches, Args, Command, CommandFactory as _, Id, builder::Resettable,
     parser::ValueSource, value_parser,
 };
+use kperf_experiment::{Experiment, ExperimentRequest, Invocation};
+use kperf_input::{
+    common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
+    overrides::Override,
+    settings::Origin,
+};
+use kperf_plan::{Mode, RunRequest};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
+use kperf_run::{earlier_reports, output::live_progress::LiveView, signals};
 use serde_json::{Value, value::RawValue};
 
 use super::{Cli, TargetArgs, rewrite_args::normalise_args, table_flags::TableArgs};
-use crate::{
-    experiment::{Experiment, ExperimentRequest, Invocation},
-    input::{
-        common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
-        overrides::Override,
-        settings::Origin,
-    },
-    output::live_progress::LiveView,
-    plan::{self, Mode, RunRequest},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::{earlier_reports, signals},
-};
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Experiment")]
@@ -155,7 +152,7 @@ impl<A: Args + Clone> CommandLine<'_, A> {
         track_request(&request);
         match Experiment::detect(self, &request, flags.to_request())? {
             Some(experiment) => experiment.run(&live),
-            None => plan::run(&request, live),
+            None => kperf_plan::run(&request, live),
         }
     }
 }
@@ -168,7 +165,7 @@ pub(super) fn track_request(request: &RunRequest) {
     }
     let mut inputs = request.protected_files();
     match &request.input {
-        plan::Input::Files { paths, .. } if paths.len() > 1 => {
+        kperf_plan::Input::Files { paths, .. } if paths.len() > 1 => {
             inputs.extend_from_slice(paths);
             for (number, path) in (1..).zip(paths) {
                 let outputs = request.outputs.for_run(number, &path.to_string_lossy());

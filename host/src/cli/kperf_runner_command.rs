@@ -3,27 +3,28 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
+use kperf_input::plugins::shorthands;
+use kperf_plan::{Input, Resolver, Warning};
 use kperf_pods::StoreLocation;
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::threshold::FailureLimit;
-use serde_json::json;
-
-use crate::{
-    cli::{
-        EngineArgs, LoadArgs, TargetArgs,
-        common_flags::ParameterArgs,
-        grant_flags::GrantArgs,
-        run_flags::{CommonArgs, defaults},
-        server_metrics_flags::ServerArgs,
-    },
+use kperf_run::{
+    earlier_reports,
     output::{
         live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
         sink::Destination,
     },
-    plan::{Input, Resolver, Warning},
-    plugins::shorthands,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{earlier_reports, signals},
-    workload::runner_group::runner_process,
+    signals,
+};
+use kperf_workloads::runner_group::runner_process;
+use serde_json::json;
+
+use crate::cli::{
+    EngineArgs, LoadArgs, TargetArgs,
+    common_flags::ParameterArgs,
+    grant_flags::GrantArgs,
+    run_flags::{CommonArgs, defaults},
+    server_metrics_flags::ServerArgs,
 };
 
 pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
@@ -91,7 +92,7 @@ fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
         load,
     };
     let exit = runner_process::run(runner, live);
-    crate::terminal::summary::discard_results();
+    kperf_process::terminal::summary::discard_results();
     exit
 }
 

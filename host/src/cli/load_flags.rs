@@ -3,24 +3,24 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use clap::{Args, ValueEnum, builder::PossibleValue};
+use clap::{
+    Args,
+    builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
+};
 use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_engine::{
     SUPPORTS_KERNEL_TIMESTAMPS,
     config::{EngineConfig, Protocol},
 };
-
-use crate::{
-    input::{
-        duration::{parse_duration, parse_seconds_or_duration},
-        overrides::{Override, Overrides},
-        profile::{ContentType, CountOrAuto, LoadSpec},
-        settings::Origin,
-        units::parse_rate,
-    },
-    process::exit_code::{Exit, ExitError, OrExit as _},
+use kperf_input::{
+    duration::{parse_duration, parse_seconds_or_duration},
+    overrides::{Override, Overrides},
+    profile::{ContentType, CountOrAuto, LoadSpec},
+    settings::Origin,
+    units::parse_rate,
 };
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 
 const DEFAULT_MAX_OUTAGE: Duration = Duration::from_secs(5 * 60);
 
@@ -57,7 +57,7 @@ pub struct LoadArgs {
     #[arg(long, aliases = ["clients", "concurrency", "vus"], value_name = "N")]
     pub client: Option<CountOrAuto>,
     /// Response content type to request in the Accept header.
-    #[arg(long, value_name = "TYPE", hide_short_help = true)]
+    #[arg(long, value_name = "TYPE", value_parser = content_type_parser(), hide_short_help = true)]
     pub content_type: Option<ContentType>,
     /// Use HTTP/1.1, with one socket per client.
     #[arg(
@@ -89,7 +89,7 @@ pub struct LoadArgs {
 }
 
 impl LoadArgs {
-    /// Converts the flags to overrides for [`crate::input::profile::Profile::flags`].
+    /// Converts the flags to overrides for [`kperf_input::profile::Profile::flags`].
     pub fn to_spec(&self) -> LoadSpec {
         let duration = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
         LoadSpec {
@@ -280,14 +280,17 @@ impl EngineArgs {
     }
 }
 
-impl ValueEnum for ContentType {
-    fn value_variants<'a>() -> &'a [Self] {
-        &Self::ALL
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        let accept = self.accept();
+/// Accepts the names of the content types. The help shows the `Accept` header of each.
+fn content_type_parser() -> impl TypedValueParser<Value = ContentType> {
+    let values = ContentType::ALL.map(|content_type| {
+        let accept = content_type.accept();
         let help = accept.to_str().unwrap_or_default().to_owned();
-        Some(PossibleValue::new(self.as_str()).help(help))
-    }
+        PossibleValue::new(content_type.as_str()).help(help)
+    });
+    PossibleValuesParser::new(values).try_map(|name| {
+        ContentType::ALL
+            .into_iter()
+            .find(|content_type| content_type.as_str() == name)
+            .ok_or("unknown content type")
+    })
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use kperf_engine::request::redaction::redact_output;
+use kperf_process::terminal::{self, has_colours};
 use kperf_report::Severity;
 use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
@@ -17,8 +18,6 @@ use tracing_subscriber::{
     prelude::*,
     registry::LookupSpan,
 };
-
-use crate::terminal::{self, has_colours};
 
 /// Initialises logging. `RUST_LOG` overrides `-v`. Field values are sanitised, because they may contain untrusted text.
 pub(super) fn init(verbose: u8, plain: bool) {

@@ -8,21 +8,17 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
+use kperf_input::{open_file::open_finite, plugins::Plugins, report_files::expand_paths};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::{
     merge::{self, Merged, Options, merge_all},
     threshold::ThresholdSpec,
 };
+use kperf_run::output::{live_progress::LiveView, run_exporters::Exporters};
 
-use crate::{
-    cli::{
-        common_flags::parse_thresholds,
-        output_flags::{self, OutputArgs},
-    },
-    input::{open_file::open_finite, report_files::expand_paths},
-    output::{live_progress::LiveView, run_exporters::Exporters},
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run,
+use crate::cli::{
+    common_flags::parse_thresholds,
+    output_flags::{self, OutputArgs},
 };
 
 pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -47,7 +43,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;
     let exports = Exporters::start(outputs, &report.run_id)?;
     let on_stderr = exports.uses_stdout();
-    Ok(run::conclude_and_export(
+    Ok(kperf_run::conclude_and_export(
         report, &inputs, exports, on_stderr,
     ))
 }

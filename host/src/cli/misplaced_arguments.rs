@@ -2,14 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use kperf_input::plugins::{is_known_name, is_reference, shorthands};
+use kperf_plan::Input;
+use kperf_process::exit_code::{ExitError, bail_usage};
+use kperf_run::output::url_redaction::{is_url, redact_urls};
 use kperf_text::{flag, shell_quote};
-
-use crate::{
-    output::url_redaction::{is_url, redact_urls},
-    plan::Input,
-    plugins::{is_known_name, is_reference, shorthands},
-    process::exit_code::{ExitError, bail_usage},
-};
 
 /// The first segments of the API server's paths.
 const API_ROOTS: [&str; 8] = [

@@ -1,11 +1,8 @@
 //! `kperf-host net`: network benchmarks with tools such as iperf3.
 
 use clap::Subcommand;
-
-use crate::{
-    output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError},
-};
+use kperf_process::exit_code::{Exit, ExitError};
+use kperf_run::output::live_progress::LiveView;
 
 pub mod launch;
 pub mod local_run;

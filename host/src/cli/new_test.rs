@@ -4,9 +4,8 @@ use std::{fs, io::Write as _, iter};
 
 use anyhow::Context as _;
 use clap::{Args, builder::PossibleValuesParser};
-
-use crate::{
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
 };
 

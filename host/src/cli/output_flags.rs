@@ -3,13 +3,10 @@
 use std::{convert::Infallible, fs::File, io::Read as _, path::Path};
 
 use clap::Args;
-
-pub use crate::output::selection::protect_inputs;
-use crate::{
-    output::{run_exporters::ExportTarget, selection::OutputSelection},
-    plugins::{Plugins, shorthands},
-    process::exit_code::ExitError,
-};
+use kperf_input::plugins::{Plugins, shorthands};
+use kperf_process::exit_code::ExitError;
+pub use kperf_run::output::selection::protect_inputs;
+use kperf_run::output::{run_exporters::ExportTarget, selection::OutputSelection};
 
 /// Output destinations in addition to the terminal.
 #[derive(Clone, Debug, Default, Args)]

@@ -12,12 +12,11 @@ mod test_command;
 mod update_sdk;
 
 use clap::{Subcommand, ValueEnum};
-use serde_json::Value;
-
-use crate::{
-    process::exit_code::{Exit, ExitError},
+use kperf_process::{
+    exit_code::{Exit, ExitError},
     terminal,
 };
+use serde_json::Value;
 
 pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
     match command {

@@ -4,23 +4,22 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use kperf_input::plugins::Plugins;
+use kperf_monitoring::server_metrics::prometheus::{
+    ClientError, PrometheusSource, QueryResults, Window,
+};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_report::Report;
 use kperf_results::{
     overall_result::ConclusionInputs,
     report_builder::{self, ExtraResults, RunMetadata},
 };
+use kperf_run::{earlier_reports, output::run_exporters::Exporters, run_id, signals};
 
 use super::{
     common_flags::LabelArgs,
     output_flags::{self, OutputArgs},
     prometheus_flags::PrometheusArgs,
-};
-use crate::{
-    monitoring::server_metrics::prometheus::{ClientError, PrometheusSource, QueryResults, Window},
-    output::run_exporters::Exporters,
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{self, earlier_reports, run_id, signals},
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
@@ -48,7 +47,7 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
         description: "Prometheus audit of a time window".to_owned(),
         labels,
         server: source.client_config.url.clone(),
-        environment: run::environment(&format!("Prometheus at {}", source.client_config.url)),
+        environment: kperf_run::environment(&format!("Prometheus at {}", source.client_config.url)),
         plugins: Vec::new(),
         start: window.start,
     };
@@ -63,7 +62,7 @@ pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
     let exports = Exporters::start(outputs, &facts.run_id)?;
     let on_stderr = exports.uses_stdout();
     let (report, inputs) = evaluate(&facts, &window, query_results);
-    Ok(run::conclude_and_export(
+    Ok(kperf_run::conclude_and_export(
         report, &inputs, exports, on_stderr,
     ))
 }
@@ -84,7 +83,7 @@ fn evaluate(
     };
     let mut report = report_builder::build(facts, &[], results);
     let query_thresholds = query_results.add_to_report(&mut report);
-    run::evaluate_thresholds(&mut report, &[], query_thresholds);
+    kperf_run::evaluate_thresholds(&mut report, &[], query_thresholds);
     // In the report, a threshold on a failed query counts as failed. The exit code must reflect why the query failed.
     let inputs = ConclusionInputs {
         unreachable: is_unreachable.then(|| "Prometheus is unreachable".to_owned()),

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-
-use crate::monitoring::server_metrics::prometheus::ClientConfig;
+use kperf_monitoring::server_metrics::prometheus::ClientConfig;
 
 /// The Prometheus server and the queries to run.
 #[derive(Clone, Debug, Default, Args)]

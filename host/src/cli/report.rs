@@ -7,21 +7,20 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
+use kperf_experiment::{find_stored_run, tabulation};
+use kperf_input::{
+    plugins::Plugins,
+    report_files::{expand_paths, read_saved_results},
+};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_report::Report;
 use kperf_results::{overall_result, stored_report::SavedResults};
+use kperf_run::output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table};
 
-use crate::{
-    cli::{
-        net::{measurement_flags::ThresholdArgs, report_command},
-        output_flags::{self, OutputArgs},
-        table_flags::TableArgs,
-    },
-    experiment::{find_stored_run, tabulation},
-    input::report_files::{expand_paths, read_saved_results},
-    output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table},
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run,
+use crate::cli::{
+    net::{measurement_flags::ThresholdArgs, report_command},
+    output_flags::{self, OutputArgs},
+    table_flags::TableArgs,
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
@@ -98,7 +97,9 @@ fn render(report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
     let exit = Exit::from_report(&report);
     let exporters = Exporters::start(outputs, &report.run_id)?;
     let on_stderr = exporters.uses_stdout();
-    Ok(run::print_and_export(report, exit, exporters, on_stderr))
+    Ok(kperf_run::print_and_export(
+        report, exit, exporters, on_stderr,
+    ))
 }
 
 // The exporters always receive the raw data that the report has.

@@ -4,6 +4,10 @@ use std::path::PathBuf;
 
 use clap::Args;
 use kperf_formats::status_pattern::StatusPattern;
+use kperf_input::{overrides::Override, settings::Origin, units::parse_factor};
+use kperf_plan::{Input, RunRequest};
+use kperf_process::exit_code::{Exit, ExitError};
+use kperf_run::output::live_progress::LiveView;
 use serde_json::Value;
 
 use super::{
@@ -11,12 +15,6 @@ use super::{
     misplaced_arguments,
     run_flags::{AllowArgs, LoadRunArgs},
     user_selection_flags::{UserSelectionArgs, parse_user_factor},
-};
-use crate::{
-    input::{overrides::Override, settings::Origin, units::parse_factor},
-    output::live_progress::LiveView,
-    plan::{Input, RunRequest},
-    process::exit_code::{Exit, ExitError},
 };
 
 pub fn run(args: &RunArgs, live: LiveView) -> Result<Exit, ExitError> {

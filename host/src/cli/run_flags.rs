@@ -3,7 +3,11 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use clap::{Args, Command, Id, builder::Resettable};
+use kperf_input::{common_keys::Components, overrides::Parameters};
+use kperf_plan::{Input, LoadOptions, Mode, RunRequest, TargetRequest};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::FailureLimit;
+use kperf_workloads::benchmark::PoolPlacement;
 
 use super::{
     EngineArgs, LoadArgs, TargetArgs,
@@ -15,12 +19,6 @@ use super::{
     prometheus_flags::PrometheusArgs,
     runner_placement_flags::RunnersArgs,
     server_metrics_flags::ServerArgs,
-};
-use crate::{
-    input::{common_keys::Components, overrides::Parameters},
-    plan::{Input, LoadOptions, Mode, RunRequest, TargetRequest},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    workload::benchmark::PoolPlacement,
 };
 
 #[derive(Clone, Debug, Args)]

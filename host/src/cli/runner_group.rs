@@ -3,24 +3,21 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
+use kperf_input::plugins::shorthands;
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_run::{output::live_progress::LiveView, target::ClusterConnection};
+use kperf_workloads::runner_group::{MAX_LOCAL_RUNNERS, connect, delete_groups};
 
 use super::runner_resource_flags::RunnerResourceArgs;
-use crate::{
-    cli::{
-        TargetArgs,
-        common_flags::{CleanupArgs, LabelArgs, ParameterArgs, ThresholdArgs},
-        given_flags::GivenFlags,
-        grant_flags::GrantArgs,
-        output_flags::OutputArgs,
-        server_metrics_flags::ServerArgs,
-        table::ListFormat,
-    },
-    output::live_progress::LiveView,
-    plugins::shorthands,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::target::ClusterConnection,
-    workload::runner_group::{MAX_LOCAL_RUNNERS, connect, delete_groups},
+use crate::cli::{
+    TargetArgs,
+    common_flags::{CleanupArgs, LabelArgs, ParameterArgs, ThresholdArgs},
+    given_flags::GivenFlags,
+    grant_flags::GrantArgs,
+    output_flags::OutputArgs,
+    server_metrics_flags::ServerArgs,
+    table::ListFormat,
 };
 
 mod run;

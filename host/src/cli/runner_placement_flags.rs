@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
+use kperf_workloads::runner_group::Placement;
 use serde_json::Value;
 
 use super::{TargetArgs, node_affinity_flags, runner_resource_flags::RunnerResourceArgs};
-use crate::{
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    workload::runner_group::Placement,
-};
 
 /// Runner placement. Without these flags, this process generates all the load.
 #[derive(Clone, Debug, Default, Args)]

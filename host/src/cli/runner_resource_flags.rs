@@ -1,8 +1,7 @@
 //! Flags for the resources of runner pods, shared by all commands that start runners.
 
 use clap::Args;
-
-use crate::workload::runner_group::{ResourceList, ResourceOverrides};
+use kperf_workloads::runner_group::{ResourceList, ResourceOverrides};
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunnerResourceArgs {

@@ -3,11 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use clap::{Args, ValueEnum};
-
-use crate::{
-    monitoring::server_metrics::ServerMetrics,
-    process::exit_code::{ExitError, bail_usage},
-};
+use kperf_monitoring::server_metrics::ServerMetrics;
+use kperf_process::exit_code::{ExitError, bail_usage};
 
 /// Maximum scrape interval. A longer interval would only scrape at the start and end of a run.
 const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);

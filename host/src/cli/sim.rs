@@ -8,17 +8,14 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use kperf_sim::{Sim, SimConfig, Version};
-
-use crate::{
-    process::{
-        atomic_file::write_private,
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::{signals, target::SIMULATOR_CONTEXT},
+use kperf_process::{
+    atomic_file::write_private,
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
+use kperf_run::{signals, target::SIMULATOR_CONTEXT};
+use kperf_sim::{Sim, SimConfig, Version};
 
 /// Serves until Ctrl-C.
 pub fn run(args: &SimArgs) -> Result<Exit, ExitError> {

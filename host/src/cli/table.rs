@@ -1,14 +1,13 @@
 //! Prints command output on stdout, as a human-readable table or as JSON or YAML.
 
 use clap::ValueEnum;
-use kperf_text::TextBuilder;
-use serde_json::Value;
-
-use crate::{
-    input::yaml_value,
-    process::exit_code::{Exit, ExitError, OrExit as _},
+use kperf_input::yaml_value;
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
+use kperf_text::TextBuilder;
+use serde_json::Value;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum ListFormat {

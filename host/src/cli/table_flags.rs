@@ -1,8 +1,7 @@
 //! The flags that define the table of an experiment.
 
 use clap::Args;
-
-use crate::experiment::journal::TableOptions;
+use kperf_experiment::journal::TableOptions;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct TableArgs {

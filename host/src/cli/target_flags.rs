@@ -11,19 +11,18 @@ use clap::{
     Args,
     builder::{OsStringValueParser, TypedValueParser as _},
 };
-use kperf_cluster::ServerFlags;
-use kperf_cluster::TargetSource;
-
-use crate::{
-    cli::sim,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    run::{
-        consent::Consent,
-        target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
-    },
+use kperf_cluster::{ServerFlags, TargetSource};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal::warn,
-    workload::runner_group::LocalTarget,
 };
+use kperf_run::{
+    consent::Consent,
+    target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
+};
+use kperf_workloads::runner_group::LocalTarget;
+
+use crate::cli::sim;
 
 /// Target flags that conflict with the `--server` options.
 const SERVER_CONFLICTS: [&str; 4] = ["kubeconfig", "context", "in_cluster", "sim"];

@@ -12,6 +12,14 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use clap::{Args, ValueEnum};
 use kperf_generator::Generator;
+use kperf_input::{
+    open_file::open_finite,
+    plugins::{Plugins, shorthands},
+};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
+};
 use kperf_results::{
     terminal_summary::render_traffic,
     traffic_summary::{Ranking, TrafficSummary},
@@ -20,15 +28,9 @@ use kperf_runtime::{DataFiles, Failure, OpenContext, PluginError, failure};
 use kperf_text::file::{self, FileError};
 use serde_json::{Value, json};
 
-use crate::{
-    cli::{
-        table::{self, ListFormat},
-        user_selection_flags::UserSelectionArgs,
-    },
-    input::open_file::open_finite,
-    plugins::{Plugins, shorthands},
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+use crate::cli::{
+    table::{self, ListFormat},
+    user_selection_flags::UserSelectionArgs,
 };
 
 #[derive(Debug, Args)]

@@ -4,13 +4,10 @@
 use std::ffi::OsString;
 
 use clap::{CommandFactory as _, Parser as _};
+use kperf_process::{exit_code::Exit, terminal};
+use kperf_run::output::url_redaction::{is_url, redact_urls};
 
 use super::{Cli, flag_hints, rewrite_args::normalise_args};
-use crate::{
-    output::url_redaction::{is_url, redact_urls},
-    process::exit_code::Exit,
-    terminal,
-};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {

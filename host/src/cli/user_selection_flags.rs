@@ -1,8 +1,7 @@
 //! The flags that select the users of an audit log. They add to keys of the plugin's configuration.
 
 use clap::Args;
-
-use crate::input::{
+use kperf_input::{
     overrides::{Override, Overrides},
     settings::Origin,
     units::parse_factor,

@@ -3,22 +3,20 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use kperf_experiment::{Experiment, ExperimentRequest};
+use kperf_input::format_detection::detect_file_kind;
+use kperf_plan::{
+    Input, Mode,
+    validation::{FileResult, validate},
+};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
+use kperf_run::output::live_progress::LiveView;
 
 use super::{
     common_flags::ParameterArgs,
     experiment_flags::CommandLine,
     plugin::{Format, print_json},
     run_flags::{LoadRunArgs, defaults},
-};
-use crate::{
-    experiment::{Experiment, ExperimentRequest},
-    input::format_detection::detect_file_kind,
-    output::live_progress::LiveView,
-    plan::{
-        Input, Mode,
-        validation::{FileResult, validate},
-    },
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 
 pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {

@@ -5,12 +5,10 @@ use std::{path::PathBuf, time::Duration};
 use anyhow::ensure;
 use clap::{Args, Subcommand};
 use kperf_cluster::provisioning::nodepool::{KWOK_IMAGE, NODES_PER_CONTROLLER, PoolSpec};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_run::output::live_progress::LiveView;
 
-use crate::{
-    cli::{TargetArgs, node_affinity_flags, table::ListFormat},
-    output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-};
+use crate::cli::{TargetArgs, node_affinity_flags, table::ListFormat};
 
 mod pools;
 

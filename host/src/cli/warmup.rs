@@ -11,34 +11,31 @@ use std::{
 
 use clap::Args;
 use kperf_cluster::{provisioning::nodepool::KWOK_IMAGE, server_metrics::Scraper};
+use kperf_input::{overrides::Override, plugins::shorthands, settings::Origin};
+use kperf_monitoring::server_metrics::ServerMetrics;
+use kperf_plan::Input;
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
+};
+use kperf_run::{
+    FinishedRun,
+    output::live_progress::LiveView,
+    target::{self, RunTarget},
+};
 use kperf_text::TextBuilder;
+use kperf_workloads::{
+    benchmark::PoolPlacement,
+    runner_group::{LocalTarget, Placement},
+};
 use run_result::names::metric;
 use serde_json::{Value, json};
 
-use crate::{
-    cli::{
-        EngineArgs, LoadArgs, TargetArgs, node_affinity_flags,
-        run_flags::{CommonArgs, defaults},
-        runner_placement_flags::RunnersArgs,
-        table::{self, ListFormat},
-    },
-    input::{overrides::Override, settings::Origin},
-    monitoring::server_metrics::ServerMetrics,
-    output::live_progress::LiveView,
-    plan::{self, Input},
-    plugins::shorthands,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::{
-        FinishedRun,
-        target::{self, RunTarget},
-    },
-    workload::{
-        benchmark::PoolPlacement,
-        runner_group::{LocalTarget, Placement},
-    },
+use crate::cli::{
+    EngineArgs, LoadArgs, TargetArgs, node_affinity_flags,
+    run_flags::{CommonArgs, defaults},
+    runner_placement_flags::RunnersArgs,
+    table::{self, ListFormat},
 };
 
 pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
@@ -208,7 +205,7 @@ impl WarmupArgs {
             eks: self.eks,
             removes_eks_tolerations: self.eks,
         };
-        plan::resolve(&request, &mut |warning| live.warn(warning))?.run(live.detached())
+        kperf_plan::resolve(&request, &mut |warning| live.warn(warning))?.run(live.detached())
     }
 }
 

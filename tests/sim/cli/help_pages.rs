@@ -165,7 +165,7 @@ fn exit_codes_wrap_with_a_hanging_indent() {
     let page = help(&kperf!(), &[], "--help");
     let table = page.split("\nExit codes:\n").nth(1).unwrap();
     let unwrapped = table.replace("\n       ", " ");
-    let expected = kperf_host::process::exit_code::Exit::TABLE
+    let expected = kperf_process::exit_code::Exit::TABLE
         .iter()
         .map(|(exit, meaning)| format!("  {:>3}  {meaning}", *exit as u8));
     assert!(unwrapped.lines().eq(expected), "{table}");

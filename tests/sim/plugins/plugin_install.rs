@@ -72,7 +72,7 @@ fn resume_rejects_an_updated_plugin() {
     );
 
     // The journal of an earlier release lacks the digest.
-    let path = format!("out/{}", kperf_host::experiment::journal::FILE_NAME);
+    let path = format!("out/{}", kperf_experiment::journal::FILE_NAME);
     let journal = fs::read_to_string(kperf.path(&path)).unwrap();
     let (head, rest) = journal.split_once("\"the plugin hot_configmaps\"").unwrap();
     kperf.write(&path, &[head, rest.split_once(',').unwrap().1].concat());

@@ -3,8 +3,8 @@
 use crate::project::dependency_rules::{host_directory, read_sources};
 
 const TABLES: [&str; 2] = [
-    "src/plugins/shorthands.rs",
-    "src/input/profile/request_kind.rs",
+    "input/src/plugins/shorthands.rs",
+    "input/src/profile/request_kind.rs",
 ];
 
 /// Words that are also the name of a plugin, by the path in `host/` below which they mean something else.
@@ -14,13 +14,16 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     // The content type.
     ("cluster/src/api/request.rs", &["json"]),
     ("sim/src/discovery_and_health.rs", &["json"]),
-    ("src/input/profile.rs", &["json"]),
-    ("src/input/profile/parse.rs", &["json"]),
+    ("input/src/profile.rs", &["json"]),
+    ("input/src/profile/parse.rs", &["json"]),
     // An option of a program.
     ("network/src/command_allow_list.rs", &["json"]),
     // File extensions, and flags of other tools.
-    ("src/plugins/file_access.rs", &["json"]),
-    ("src/output/sink/write_policy.rs", &["csv", "html", "json"]),
+    ("input/src/plugins/file_access.rs", &["json"]),
+    (
+        "run/src/output/sink/write_policy.rs",
+        &["csv", "html", "json"],
+    ),
     (
         "src/cli/flag_hints.rs",
         &["csv", "html", "json", "junit", "warmup"],
@@ -29,12 +32,12 @@ const HOMONYMS: &[(&str, &[&str])] = &[
     ("runtime/src/key_synonyms.rs", &["warmup"]),
     ("generator/src/template_validation.rs", &["watch-list"]),
     // The pacing of a phase in the report.
-    ("src/workload/load/phases.rs", &["replay"]),
+    ("workloads/src/load/phases.rs", &["replay"]),
     ("results/src/table/columns.rs", &["replay"]),
     ("results/src/threshold/failed_work.rs", &["replay"]),
     ("results/src/terminal_summary/loads.rs", &["replay"]),
     // A source of observed metrics.
-    ("src/monitoring/observe/findings.rs", &["kubelets"]),
+    ("monitoring/src/observe/findings.rs", &["kubelets"]),
     // Commands.
     ("src/cli/capacity_search.rs", &["search"]),
     ("src/cli/help/overview.rs", &["search", "warmup"]),

@@ -16,4 +16,4 @@ mod schema_validation;
 mod shared_rows;
 mod variable_schema;
 
-use kperf_host::input::keys::schema as key_schema;
+use kperf_input::keys::schema as key_schema;

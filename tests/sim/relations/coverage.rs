@@ -1,6 +1,6 @@
 //! Compares the rows with the product's own lists, so that an addition needs a row or a reasoned exemption.
 
-use kperf_host::process::exit_code::Exit;
+use kperf_process::exit_code::Exit;
 use serde_json::Value;
 
 use super::{

@@ -1,7 +1,7 @@
 //! Live and stored: `report` and `merge` of a run's report give the result of the run. `rg result` needs runner pods, so
 //! its rows are in the tests on real nodes.
 
-use kperf_host::process::exit_code::Exit;
+use kperf_process::exit_code::Exit;
 use kperf_tests::report_assertions::metric;
 use serde_json::{Value, json};
 

@@ -5,18 +5,16 @@
 //! itself.
 
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, builder::Str, parser::ValueSource};
+use kperf_input::{overrides::Override, settings::Origin};
 use kperf_runtime::Role;
 use kperf_text as text;
 use serde_json::{Map, Value};
 
 use super::BenchFlags;
-use crate::{
-    cli::{
-        help::{self, CommandExt as _},
-        plugin::inspect::default_suffix,
-        rewrite_args::parse_bool,
-    },
-    input::{overrides::Override, settings::Origin},
+use crate::cli::{
+    help::{self, CommandExt as _},
+    plugin::inspect::default_suffix,
+    rewrite_args::parse_bool,
 };
 
 /// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.

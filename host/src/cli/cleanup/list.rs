@@ -14,16 +14,16 @@ use kperf_cluster::{
     session::cleanup::{self, FoundRun, FoundRuns},
 };
 use kperf_engine::StopSignal;
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
+};
+use kperf_run::output::live_progress::LiveView;
 use kperf_text as text;
 use serde_json::{Value, json};
 
 use super::CleanupArgs;
-use crate::{
-    cli::plugin::{Format, print_json},
-    output::live_progress::LiveView,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
-};
+use crate::cli::plugin::{Format, print_json};
 
 /// The leftovers of one run.
 #[derive(Default)]

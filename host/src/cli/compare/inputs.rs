@@ -6,14 +6,11 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use kperf_experiment::find_stored_run;
+use kperf_input::report_files::{expand_paths, read_saved_results};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_report::Report;
 use kperf_results::compare::trim;
-
-use crate::{
-    experiment::find_stored_run,
-    input::report_files::{expand_paths, read_saved_results},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-};
 
 /// Reads the reports of both sides. Rejects a run that appears twice, on the same side or on both.
 pub(super) fn read_sides(

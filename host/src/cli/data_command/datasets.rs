@@ -1,17 +1,15 @@
 //! Creates, deletes and lists data sets.
 
 use kperf_cluster::provisioning::dataset::{self, DataError, DataKind, DataSpec};
+use kperf_process::exit_code::{self, Exit, ExitError, OrExit as _};
+use kperf_run::output::live_progress::LiveView;
 use serde_json::json;
 
 use super::{DeleteArgs, ListArgs};
-use crate::{
-    cli::{
-        TargetArgs,
-        cluster_connection::{ClusterConnection, connect_interruptible},
-        table,
-    },
-    output::live_progress::LiveView,
-    process::exit_code::{self, Exit, ExitError, OrExit as _},
+use crate::cli::{
+    TargetArgs,
+    cluster_connection::{ClusterConnection, connect_interruptible},
+    table,
 };
 
 pub(super) fn add(

@@ -1,9 +1,9 @@
 //! The top-level help page. Clap lists subcommands under a single heading, so this page has its own template.
 
 use clap::Command;
+use kperf_process::exit_code::Exit;
 
 use super::list_item;
-use crate::process::exit_code::Exit;
 
 /// The top-level commands by purpose, in the order of the help page. Every command belongs to exactly one group.
 pub const GROUPS: [(&str, &[&str]); 6] = [

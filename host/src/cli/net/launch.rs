@@ -12,37 +12,35 @@ use kperf_cluster::{
     api::{Cluster, Code},
 };
 use kperf_engine::StopSignal;
+use kperf_input::{plugins::Plugins, yaml_value};
 use kperf_network::RunCertificates;
+use kperf_network_benchmark::Measurement;
 use kperf_pods::{
     LaunchError, discover_pod_user,
     network_benchmark::{Credentials, LaunchSpec, check_permissions, find_nodes, launch, objects},
 };
-
-use crate::{
-    cli::{
-        TargetArgs,
-        cluster_connection::{ClusterConnection, connect},
-        net::{
-            measurement_flags::{MeasureArgs, TOLERANCES_HELP},
-            result_output::RunReporter,
-        },
-        output_flags::{self, OutputArgs},
-    },
-    input::yaml_value,
-    output::live_progress::LiveView,
-    plugins::Plugins,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    },
-    run::{
-        cleanup_command::cleanup_command,
-        earlier_reports, run_id,
-        signals::{self, CleanupGuard},
-        target::kubeconfig_files,
-    },
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
-    workload::network_benchmark::Measurement,
+};
+use kperf_run::{
+    cleanup_command::cleanup_command,
+    earlier_reports,
+    output::live_progress::LiveView,
+    run_id,
+    signals::{self, CleanupGuard},
+    target::kubeconfig_files,
+};
+
+use crate::cli::{
+    TargetArgs,
+    cluster_connection::{ClusterConnection, connect},
+    net::{
+        measurement_flags::{MeasureArgs, TOLERANCES_HELP},
+        result_output::RunReporter,
+    },
+    output_flags::{self, OutputArgs},
 };
 
 mod launch_spec;

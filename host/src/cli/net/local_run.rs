@@ -9,27 +9,24 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use kperf_engine::StopSignal;
+use kperf_input::plugins::Plugins;
 use kperf_network::{NetworkRun, local_run, orchestrator::OrchestratorOptions};
+use kperf_network_benchmark::PreparedMeasurement;
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
+};
+use kperf_run::{earlier_reports, output::live_progress::LiveView, run_id, signals};
 
-use crate::{
-    cli::{
-        net::{
-            measurement_flags::{MeasureArgs, TOLERANCES_HELP},
-            progress::TaskProgress,
-            result_output::{
-                RunReporter, abort_signal, check_results_writable, run_or_failure, write_results,
-            },
+use crate::cli::{
+    net::{
+        measurement_flags::{MeasureArgs, TOLERANCES_HELP},
+        progress::TaskProgress,
+        result_output::{
+            RunReporter, abort_signal, check_results_writable, run_or_failure, write_results,
         },
-        output_flags::{self, OutputArgs},
     },
-    output::live_progress::LiveView,
-    plugins::Plugins,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::{earlier_reports, run_id, signals},
-    workload::network_benchmark::PreparedMeasurement,
+    output_flags::{self, OutputArgs},
 };
 
 pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

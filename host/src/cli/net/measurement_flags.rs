@@ -7,16 +7,14 @@ use clap::{
     Args,
     builder::{PossibleValuesParser, TypedValueParser as _},
 };
+use kperf_input::overrides::Overrides;
 use kperf_network::{Placement, Selection, Tolerance};
+use kperf_network_benchmark::{Axis, Measurement};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_text::flag;
 use serde_json::Value;
 
-use crate::{
-    cli::common_flags::parse_each,
-    input::overrides::Overrides,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    workload::network_benchmark::{Axis, Measurement},
-};
+use crate::cli::common_flags::parse_each;
 
 /// Help text for the tolerance syntax.
 pub const TOLERANCES_HELP: &str = "Tolerances between paths:

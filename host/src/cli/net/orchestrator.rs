@@ -10,33 +10,34 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use kperf_engine::StopSignal;
+use kperf_input::plugins::Plugins;
 use kperf_network::{
     NetworkRun, RunCertificates,
     orchestrator::{Orchestrator, Progress},
 };
+use kperf_network_benchmark::{Measurement, PreparedMeasurement, ProgressSender};
 use kperf_pods::StoreLocation;
-use kperf_text::flag;
-
-use super::MANUAL_START_EXAMPLES;
-use crate::{
-    cli::{
-        net::{
-            progress::TaskProgress,
-            result_output::{self, RunReporter},
-        },
-        output_flags::{self, OutputArgs},
-    },
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
+};
+use kperf_run::{
+    earlier_reports,
     output::{
         live_progress::LiveView,
         selection::{protect_inputs, protect_inputs_from},
     },
-    plugins::Plugins,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
+    run_id, signals,
+};
+use kperf_text::flag;
+
+use super::MANUAL_START_EXAMPLES;
+use crate::cli::{
+    net::{
+        progress::TaskProgress,
+        result_output::{self, RunReporter},
     },
-    run::{earlier_reports, run_id, signals},
-    workload::network_benchmark::{self, Measurement, PreparedMeasurement, ProgressSender},
+    output_flags::{self, OutputArgs},
 };
 
 mod publish;
@@ -51,7 +52,7 @@ pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> 
     let publisher = publish::start(destination, args.allow_protected_context, &runtime)?;
     let progress = publisher.sender();
     let result = measure(args, &runtime, stop, Some(progress), live);
-    crate::terminal::summary::discard_results();
+    kperf_process::terminal::summary::discard_results();
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
     live.print_message(&status.message);
@@ -113,7 +114,7 @@ fn measure(
     options.progress = Arc::new(move |event| {
         callback(event);
         let Some(sender) = &progress else { return };
-        if let Some(line) = network_benchmark::progress_line(event) {
+        if let Some(line) = kperf_network_benchmark::progress_line(event) {
             sender.send(&line);
         }
         // The workers of `net launch` have the same image, so all other tasks would fail in the same way.

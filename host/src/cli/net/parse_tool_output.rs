@@ -7,16 +7,15 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
+use kperf_input::plugins::Plugins;
+use kperf_network_benchmark::{load_tool, result_name};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
+};
 use kperf_runtime::{ParsedOutput, ToolOutput};
 use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value, json};
-
-use crate::{
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
-    workload::network_benchmark::{load_tool, result_name},
-};
 
 pub(super) fn run(args: &ParseArgs) -> Result<Exit, ExitError> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;

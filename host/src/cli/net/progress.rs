@@ -3,13 +3,10 @@
 use std::sync::Arc;
 
 use kperf_network::{TaskRecord, orchestrator::Progress};
+use kperf_network_benchmark::progress_line;
+use kperf_process::terminal::print_message;
+use kperf_run::output::live_progress::{Bar, LiveView};
 use kperf_text::Amount;
-
-use crate::{
-    output::live_progress::{Bar, LiveView},
-    terminal::print_message,
-    workload::network_benchmark::progress_line,
-};
 
 /// Called by the orchestrator for each progress event.
 pub type ProgressCallback = Arc<dyn Fn(Progress<'_>) + Send + Sync>;

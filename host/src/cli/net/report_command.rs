@@ -9,22 +9,20 @@ use std::{
 
 use anyhow::anyhow;
 use clap::Args;
+use kperf_input::plugins::Plugins;
 use kperf_network::{NetworkRun, ResultsFile, TaskState, Tool as _};
+use kperf_network_benchmark::{PassCriteria, PluginTool, load_tool, result_name};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
+use kperf_run::run_id;
 use kperf_runtime::Plugin;
 use kperf_text::flag;
 
-use crate::{
-    cli::{
-        net::{
-            measurement_flags::{TOLERANCES_HELP, ThresholdArgs},
-            result_output::RunReporter,
-        },
-        output_flags::{self, OutputArgs},
+use crate::cli::{
+    net::{
+        measurement_flags::{TOLERANCES_HELP, ThresholdArgs},
+        result_output::RunReporter,
     },
-    plugins::Plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    run::run_id,
-    workload::network_benchmark::{PassCriteria, PluginTool, load_tool, result_name},
+    output_flags::{self, OutputArgs},
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {

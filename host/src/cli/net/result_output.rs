@@ -7,19 +7,20 @@ use kperf_engine::StopSignal;
 use kperf_network::{
     NetworkError, NetworkRun, ResultsFile, RunEnd, StoredCriteria, orchestrator::Abort,
 };
+use kperf_network_benchmark::PassCriteria;
+use kperf_process::{
+    exit_code::{Exit, ExitError},
+    terminal::summary::Summary,
+};
 use kperf_results::report_builder::RunMetadata;
-use kperf_runtime::Plugin;
-
-use crate::{
+use kperf_run::{
+    earlier_reports,
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
     },
-    process::exit_code::{Exit, ExitError},
-    run::{self, earlier_reports},
-    terminal::summary::Summary,
-    workload::network_benchmark::{self, PassCriteria},
 };
+use kperf_runtime::Plugin;
 
 /// Reports the results of a run whose exporters have been started.
 pub struct RunReporter {
@@ -40,7 +41,7 @@ impl RunReporter {
     ) -> Result<Self, ExitError> {
         earlier_reports::replace();
         let exports = Exporters::start(outputs, &run_id)?;
-        let facts = network_benchmark::run_facts(run_id, start, tool, location);
+        let facts = kperf_network_benchmark::run_facts(run_id, start, tool, location);
         Ok(Self {
             facts,
             exports,
@@ -50,7 +51,7 @@ impl RunReporter {
 
     /// Records the image of the workers in the report.
     pub fn with_worker_image(mut self, image: &str) -> Self {
-        let key = network_benchmark::WORKER_IMAGE_KEY.to_owned();
+        let key = kperf_network_benchmark::WORKER_IMAGE_KEY.to_owned();
         self.facts.environment.push((key, image.to_owned()));
         self
     }
@@ -75,9 +76,9 @@ impl RunReporter {
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {
         let conclusion =
-            network_benchmark::conclude(&self.facts, run, thresholds, self.has_leftovers);
+            kperf_network_benchmark::conclude(&self.facts, run, thresholds, self.has_leftovers);
         let summary = Summary::from_report(&conclusion.displayed, self.exports.uses_stdout());
-        let is_exported = run::export(conclusion.summary, summary, self.exports);
+        let is_exported = kperf_run::export(conclusion.summary, summary, self.exports);
         conclusion.exit.with_outputs(is_exported)
     }
 }

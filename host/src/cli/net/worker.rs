@@ -8,16 +8,14 @@ use kperf_network::{
     Address, AllowList, RunCertificates, WorkerInfo, machine_identity,
     worker::{self, WorkerOptions},
 };
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _},
+};
+use kperf_run::signals;
 use kperf_text::flag;
 
-use crate::{
-    cli::common_flags::parse_each,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::signals,
-};
+use crate::cli::common_flags::parse_each;
 
 pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
     let (host, port) = args

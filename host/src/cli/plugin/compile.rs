@@ -7,10 +7,9 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-
-use crate::{
-    plugins::{self, Plugins},
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+use kperf_input::plugins::{self, Plugins};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
 };
 

@@ -8,16 +8,12 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_runtime::Limits;
-
-use crate::{
-    plugins::{Plugins, componentize},
-    process::{
-        exit_code::{Exit, ExitError, OrExit as _},
-        untrusted_file,
-    },
-    terminal,
+use kperf_input::plugins::{Plugins, componentize};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal, untrusted_file,
 };
+use kperf_runtime::Limits;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:

@@ -7,20 +7,23 @@ use std::{path::PathBuf, sync::Arc};
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_cluster::{access::grant::Grant, api::chunked_payload::sha256};
+use kperf_input::{
+    benchmark_file::file_schema,
+    file_types::file_type_names,
+    plugins::{
+        self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
+    },
+    yaml_value,
+};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
+};
 use kperf_runtime::{Plugin, Role};
 use serde_json::{Value, json};
 
 use self::required_grants::{RequiredGrants, given_config};
 use super::{Format, print_json};
-use crate::{
-    input::benchmark_file::file_schema,
-    input::{file_types::file_type_names, yaml_value},
-    plugins::{
-        self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
-    },
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
-};
 
 pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
     if args.entry {

@@ -8,19 +8,22 @@ use std::{
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_runtime::Plugin;
-
-use super::inspect;
-use crate::{
-    input::{file_types::file_type_names, format_detection::conflicting_builtin_type},
+use kperf_input::{
+    file_types::file_type_names,
+    format_detection::conflicting_builtin_type,
     plugins::{
         self, Plugins, ResolvedComponent,
         installed::{self, InstalledPlugin, PluginDirectory, canonical_name},
         plugin_index::{self, PublishedPlugin},
     },
-    process::exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
 };
+use kperf_runtime::Plugin;
+
+use super::inspect;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = "Examples:

@@ -1,18 +1,18 @@
 //! `plugin list`: lists the built-in and installed plugins.
 
 use clap::Args;
+use kperf_input::plugins::{
+    catalog::{CatalogEntry, catalog},
+    installed,
+};
+use kperf_process::{
+    exit_code::{Exit, ExitError},
+    terminal,
+};
 use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use super::{Format, print_json};
-use crate::{
-    plugins::{
-        catalog::{CatalogEntry, catalog},
-        installed,
-    },
-    process::exit_code::{Exit, ExitError},
-    terminal,
-};
 
 pub(super) fn run(args: &ListArgs) -> Result<Exit, ExitError> {
     let mut entries: Vec<&CatalogEntry> = catalog().iter().collect();

@@ -5,9 +5,8 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_plugins::Template;
-
-use crate::{
-    process::exit_code::{Exit, ExitError, OrExit as _},
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

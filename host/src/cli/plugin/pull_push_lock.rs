@@ -9,20 +9,19 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_cluster::api::chunked_payload::sha256;
-
-use crate::{
-    experiment::Experiment,
-    input::{
-        format_detection::{FileKind, detect_file_kind},
-        overrides::Overrides,
-        profile::{self, Profile},
-    },
+use kperf_experiment::Experiment;
+use kperf_input::{
+    format_detection::{FileKind, detect_file_kind},
+    overrides::Overrides,
     plugins::{
         self, Plugins,
         lockfile::{self, Lock},
         oci_registry::{self, Reference},
     },
-    process::exit_code::{Exit, ExitError, OrExit as _},
+    profile::{self, Profile},
+};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

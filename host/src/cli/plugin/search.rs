@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
+use kperf_input::plugins::plugin_index::{self, PublishedPlugin};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal,
+};
 use kperf_text::TextBuilder;
 use serde_json::{Value, json};
 
 use super::{Format, inspect, print_json};
-use crate::{
-    plugins::plugin_index::{self, PublishedPlugin},
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
-};
 
 pub(super) fn run(args: &SearchArgs) -> Result<Exit, ExitError> {
     let mut published = plugin_index::read(args.list.as_deref()).or_exit(Exit::Usage)?;

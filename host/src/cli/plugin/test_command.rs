@@ -7,32 +7,28 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
+use kperf_input::{
+    benchmark_file,
+    common_keys::{ManifestSource, SetupEntry, SetupObjects},
+    duration::parse_seconds_or_duration,
+    overrides::Overrides,
+    plugins::{Plugins, file_access::FileAccess},
+};
+use kperf_plan::generator_config;
+use kperf_plugin_checks::{Checks, Config, Outcome, Simulation, Subject};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    shutdown, terminal,
+};
 use kperf_results::overall_result::{self, ConclusionInputs};
+use kperf_run::{output::run_exporters::Exporters, run_id};
 use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
 
-use crate::{
-    cli::{
-        EngineArgs,
-        output_flags::{self, OutputArgs},
-        sim,
-    },
-    input::{
-        benchmark_file,
-        common_keys::{ManifestSource, SetupEntry, SetupObjects},
-        duration::parse_seconds_or_duration,
-        overrides::Overrides,
-    },
-    output::run_exporters::Exporters,
-    plan::generator_config,
-    plugin_checks::{self, Checks, Config, Outcome, Simulation, Subject},
-    plugins::{Plugins, file_access::FileAccess},
-    process::{
-        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-        shutdown,
-    },
-    run::run_id,
-    terminal,
+use crate::cli::{
+    EngineArgs,
+    output_flags::{self, OutputArgs},
+    sim,
 };
 
 pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
@@ -60,7 +56,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
             files,
             plugin,
         };
-        plugin_checks::check_plugin(&mut checks, &subject, &simulation, plugins);
+        kperf_plugin_checks::check_plugin(&mut checks, &subject, &simulation, plugins);
     }
     if shutdown::is_requested() {
         return Ok(Exit::Interrupted);

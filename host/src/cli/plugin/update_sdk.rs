@@ -4,9 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-
-use crate::{
-    process::exit_code::{Exit, ExitError, OrExit as _},
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
 

@@ -2,20 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
+use kperf_plan::{GroupRequest, Input, Mode};
+use kperf_process::exit_code::{Exit, ExitError, bail_usage};
 use kperf_results::threshold::FailureLimit;
+use kperf_run::output::live_progress::LiveView;
+use kperf_workloads::runner_group::{GroupOptions, Launcher, Placement, Site, Supervision};
 
 use super::{ResultArgs, RunArgs, with_flat_kperf_json};
-use crate::{
-    cli::{
-        EngineArgs, LoadArgs,
-        common_flags::parse_each,
-        node_affinity_flags,
-        run_flags::{CommonArgs, defaults},
-    },
-    output::live_progress::LiveView,
-    plan::{GroupRequest, Input, Mode},
-    process::exit_code::{Exit, ExitError, bail_usage},
-    workload::runner_group::{GroupOptions, Launcher, Placement, Site, Supervision},
+use crate::cli::{
+    EngineArgs, LoadArgs,
+    common_flags::parse_each,
+    node_affinity_flags,
+    run_flags::{CommonArgs, defaults},
 };
 
 pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {

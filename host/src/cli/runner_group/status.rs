@@ -2,15 +2,15 @@
 
 use kperf_cluster::pod_problems::{Persistence, PodProblem};
 use kperf_pods::runner_group::{GroupStatus, diagnose_start, list_statuses};
+use kperf_process::{
+    exit_code::{Exit, ExitError},
+    terminal::warn,
+};
+use kperf_workloads::runner_group::find_groups;
 use serde_json::{Value, json};
 
 use super::StatusArgs;
-use crate::{
-    cli::table,
-    process::exit_code::{Exit, ExitError},
-    terminal::warn,
-    workload::runner_group::find_groups,
-};
+use crate::cli::table;
 
 pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
     let connection = args.place.connect()?;

@@ -1,5 +1,6 @@
+use kperf_process::exit_code::Exit;
+
 use super::*;
-use crate::process::exit_code::Exit;
 
 #[test]
 fn server_metrics_off_conflicts_with_scrape_interval() {

@@ -1,17 +1,15 @@
 //! Creates, deletes and lists pools of virtual nodes.
 
 use kperf_cluster::provisioning::nodepool::{self, PoolEvent, PoolOptions, PoolSpec};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_run::output::{live_progress::LiveView, node_pool_progress};
 use serde_json::json;
 
 use super::{DeleteArgs, ListArgs, PoolArgs};
-use crate::{
-    cli::{
-        TargetArgs,
-        cluster_connection::{ClusterConnection, connect_interruptible},
-        table,
-    },
-    output::{live_progress::LiveView, node_pool_progress},
-    process::exit_code::{Exit, ExitError, OrExit as _},
+use crate::cli::{
+    TargetArgs,
+    cluster_connection::{ClusterConnection, connect_interruptible},
+    table,
 };
 
 pub(super) fn add(

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
-use kperf_host::input::common_keys::COMMON_KEYS;
+use kperf_input::common_keys::COMMON_KEYS;
 use kperf_tests::kperf;
 use serde_json::Value;
 

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 
 use clap::{Arg, Command, CommandFactory as _, builder::PossibleValue};
-use kperf_host::{
-    cli::{Cli, bench},
-    process::exit_code::Exit,
-};
+use kperf_host::cli::{Cli, bench};
+use kperf_process::exit_code::Exit;
 use kperf_tests::generated_file_checks::assert_sections_current;
 
 use super::{

@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use kperf_host::{
-    input::common_keys::COMMON_KEYS,
-    input::keys::key_names,
-    input::profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
-    monitoring::server_metrics::prometheus::QueriesFile,
+use kperf_input::{
+    common_keys::COMMON_KEYS,
+    keys::key_names,
     plugins::{lockfile::LockEntry, plugin_index::PublishedPlugin},
-    workload::network_benchmark::Measurement,
+    profile::{GROUP_KEYS, PROFILE_KEYS, REQUEST_KINDS, SPEC_KEYS, request_keys},
 };
+use kperf_monitoring::server_metrics::prometheus::QueriesFile;
+use kperf_network_benchmark::Measurement;
 use kperf_sdk::config::schema;
 use kperf_tests::{generated_file_checks::assert_sections_current, repo_root};
 use serde_json::Value;

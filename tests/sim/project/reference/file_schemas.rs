@@ -1,9 +1,8 @@
 //! Generates the self-contained JSON Schemas in `docs/schemas/`.
 
-use kperf_host::{
-    input::common_keys::COMMON_KEYS, monitoring::server_metrics::prometheus::QueriesFile,
-    workload::network_benchmark::Measurement,
-};
+use kperf_input::common_keys::COMMON_KEYS;
+use kperf_monitoring::server_metrics::prometheus::QueriesFile;
+use kperf_network_benchmark::Measurement;
 use kperf_sdk::config::schema;
 use kperf_tests::generated_file_checks::{COMMAND, assert_current};
 use serde_json::{Map, Value, json};

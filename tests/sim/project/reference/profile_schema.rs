@@ -1,10 +1,12 @@
 //! Combines the key definitions of load profiles and runner groups with the schemas of the built-in generators.
 
-use kperf_host::input::profile::{
-    GROUP_KEYS, PLUGIN_KEYS, PROFILE_KEYS, REQUEST_KINDS, RequestKind, SPEC_KEYS, WORKFLOW_KEYS,
-    request_keys,
+use kperf_input::{
+    plugins::shorthands,
+    profile::{
+        GROUP_KEYS, PLUGIN_KEYS, PROFILE_KEYS, REQUEST_KINDS, RequestKind, SPEC_KEYS,
+        WORKFLOW_KEYS, request_keys,
+    },
 };
-use kperf_host::plugins::shorthands;
 use serde_json::{Map, Value, json};
 
 use super::{

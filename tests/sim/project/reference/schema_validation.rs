@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kperf_host::input::profile;
+use kperf_input::profile;
 use kperf_tests::{kperf, repo_root};
 use serde_json::{Value, json};
 

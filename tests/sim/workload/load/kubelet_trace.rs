@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_engine::request::{ExchangeKind, Outcomes, Template};
 use kperf_formats::go_duration;
 use kperf_generator::Generator;
-use kperf_host::plugins;
+use kperf_input::plugins;
 use kperf_runtime::{OpenContext, Runtime, RuntimeConfig};
 use kperf_tests::{
     kperf,

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_host::{cli::net::to_json, plugins};
+use kperf_host::cli::net::to_json;
+use kperf_input::plugins;
 use kperf_runtime::{Runtime, RuntimeConfig, Tool, ToolOutput};
 use kperf_tests::{ChildProcess, Kperf, kperf, plugin_cache_dir};
 use net_tool::Exit;

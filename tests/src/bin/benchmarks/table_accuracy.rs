@@ -3,7 +3,7 @@
 use std::{f64::consts::TAU, path::Path, time::Instant};
 
 use anyhow::Context as _;
-use kperf_host::experiment::schedule;
+use kperf_experiment::schedule;
 use kperf_report::{Metric, Report};
 use kperf_results::table::{
     ColumnSpec, TableBuilder,

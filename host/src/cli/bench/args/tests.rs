@@ -1,10 +1,8 @@
 use clap::Parser as _;
+use kperf_process::exit_code::Exit;
 
 use super::*;
-use crate::{
-    cli::{self, Cli},
-    process::exit_code::Exit,
-};
+use crate::cli::{self, Cli};
 
 fn parse(argv: &[&str]) -> BenchArgs {
     let argv = ["kperf-host", "bench"].iter().chain(argv);

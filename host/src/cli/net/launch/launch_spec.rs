@@ -3,19 +3,17 @@
 use anyhow::{anyhow, bail};
 use clap::ValueEnum as _;
 use kperf_cluster::{PodUser, RunId};
+use kperf_input::plugins;
 use kperf_network::{Address, Placement, WorkerInfo};
+use kperf_network_benchmark::{Measurement, PreparedMeasurement};
 use kperf_pods::network_benchmark::{
     Credentials, LaunchSpec, SelectedNode, TaskPath, ToolPort, planned_workers,
 };
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use serde_json::{Value, json};
 
 use super::LaunchArgs;
-use crate::{
-    cli::common_flags::parse_each,
-    plugins,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    workload::network_benchmark::{Measurement, PreparedMeasurement},
-};
+use crate::cli::common_flags::parse_each;
 
 /// Placeholder for private keys until they are generated at launch.
 const PLACEHOLDER: &str = "generated at launch";

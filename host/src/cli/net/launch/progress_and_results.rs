@@ -4,20 +4,17 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use kperf_network::{NetworkRun, ResultsFile};
+use kperf_network_benchmark::PreparedMeasurement;
 use kperf_pods::network_benchmark::{LaunchEvent, LaunchOutcome, LaunchSpec, planned_workers};
+use kperf_process::{
+    atomic_file::write_private,
+    exit_code::{Exit, ExitError, OrExit as _},
+};
+use kperf_run::{cleanup::print_cleanup_report, output::live_progress::LiveView};
 use kperf_text::flag;
 
 use super::with_target_context;
-use crate::{
-    cli::net::result_output::RunReporter,
-    output::live_progress::LiveView,
-    process::{
-        atomic_file::write_private,
-        exit_code::{Exit, ExitError, OrExit as _},
-    },
-    run::cleanup::print_cleanup_report,
-    workload::network_benchmark::PreparedMeasurement,
-};
+use crate::cli::net::result_output::RunReporter;
 
 /// Formats a launch event as a progress line.
 pub(super) fn format_event(event: &LaunchEvent<'_>, spec: &LaunchSpec) -> String {

@@ -2,18 +2,16 @@
 
 use kperf_engine::StopSignal;
 use kperf_network::{NetworkRun, ResultsFile, RunEnd, TaskState};
+use kperf_network_benchmark::ProgressPublisher;
 use kperf_pods::{ClusterStore, DeliverError, PodState, Store, StoreLocation};
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+};
+use kperf_run::target;
 use kperf_text::flag;
 
-use crate::{
-    cli::TargetArgs,
-    process::{
-        blocking_runtime::BlockingRuntime,
-        exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    },
-    run::target,
-    workload::network_benchmark::ProgressPublisher,
-};
+use crate::cli::TargetArgs;
 
 /// Starts publishing progress.
 pub(super) fn start(

@@ -7,18 +7,14 @@ use kperf_cluster::access::{
     grant::{self, Grant},
     policy::Policy,
 };
+use kperf_input::{benchmark_file, overrides::Overrides, plugins::file_access::FileAccess, units};
+use kperf_plan::generator_config;
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_runtime::Plugin;
-use serde_json::Value;
-
-use crate::{
-    input::{benchmark_file, overrides::Overrides, units},
-    plan::generator_config,
-    plugins::file_access::FileAccess,
-    process::exit_code::{Exit, ExitError, OrExit as _},
-    workload::load::{
-        declared_grants, generator_request_source::WeightedGenerator, required_grants,
-    },
+use kperf_workloads::load::{
+    declared_grants, generator_request_source::WeightedGenerator, required_grants,
 };
+use serde_json::Value;
 
 /// Resolves the configuration from `--config` and `--set` as a run does. Returns `None` if neither flag is given.
 pub(super) fn given_config(

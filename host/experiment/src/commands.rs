@@ -1,0 +1,237 @@
+//! Runs the `before` and `after` commands of a run.
+
+use std::{
+    ffi::OsString,
+    fs::File,
+    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::{Path, PathBuf, absolute},
+    time::Duration,
+};
+
+use anyhow::{Context as _, anyhow, ensure};
+use kperf_cluster::{Environment, TargetSource, kube_config, to_kubeconfig};
+use kperf_input::common_keys::experiment::CommandSpec;
+use kperf_plan::RunRequest;
+use kperf_process::{blocking_runtime::BlockingRuntime, programs, watchdog::Watchdog};
+use kperf_run::{output::live_progress::LiveView, signals, target::TargetChoice};
+use serde_json::json;
+use tempfile::NamedTempFile;
+
+use super::{journal::PlannedRun, provenance::Redactor, readiness::context_of, variants::Variant};
+
+/// The prefix keeps a file from setting variables such as `PATH` and `LD_PRELOAD`.
+pub(super) const VARIABLE_PREFIX: &str = "KPERF_VAR_";
+/// The limits of the output that is printed for a failed command.
+const MAX_TAIL_LINES: usize = 10;
+const MAX_TAIL_BYTES: u64 = 8192;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    Before,
+    After,
+}
+
+impl Stage {
+    pub(super) fn key(self) -> &'static str {
+        match self {
+            Self::Before => "before",
+            Self::After => "after",
+        }
+    }
+
+    pub(super) fn commands(self, variant: &Variant) -> &[CommandSpec] {
+        match self {
+            Self::Before => &variant.before,
+            Self::After => &variant.after,
+        }
+    }
+}
+
+/// Returns the path of a program that is not searched in `PATH`.
+pub(super) fn local_path(command: &CommandSpec) -> Option<PathBuf> {
+    let program = command.program();
+    program
+        .contains('/')
+        .then(|| command.directory.join(program))
+}
+
+pub(super) fn exists(command: &CommandSpec) -> bool {
+    local_path(command).map_or_else(
+        || programs::is_installed(command.program()),
+        |path| path.is_file(),
+    )
+}
+
+/// Returns the environment variable in which commands receive a variable or a varied name.
+pub(super) fn environment_name(name: &str) -> String {
+    VARIABLE_PREFIX.to_owned() + &name.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+}
+
+pub(super) struct Commands {
+    environment: Vec<(String, OsString)>,
+    /// Receives the output, which may contain secrets. Unlike a pipe, a file lets a server outlive its command.
+    log: PathBuf,
+    timeout: Duration,
+    kubeconfig: NamedTempFile,
+}
+
+impl Commands {
+    pub(super) fn new(
+        request: &RunRequest,
+        variant: &Variant,
+        run: &PlannedRun,
+        directory: &Path,
+        timeout: Duration,
+    ) -> anyhow::Result<Self> {
+        let mut kubeconfig = NamedTempFile::with_prefix("kperf-host-kubeconfig-")?;
+        let paths = kubeconfig_paths(request, &mut kubeconfig)?;
+        let paths: Vec<_> = paths.iter().map(absolute).collect::<Result<_, _>>()?;
+        let report = directory.join(&run.report);
+        let mut environment = Vec::new();
+        let mut set = |name: &str, value: OsString| environment.push((name.to_owned(), value));
+        set("KUBECONFIG", std::env::join_paths(paths)?);
+        set("KPERF_REPETITION", run.repetition.to_string().into());
+        set("KPERF_RESULTS_DIR", absolute(directory)?.into());
+        set("KPERF_REPORT", absolute(&report)?.into());
+        for (name, value) in &variant.values {
+            let text = kperf_variables::to_text(value.clone());
+            set(&environment_name(name), text.into());
+        }
+        Ok(Self {
+            environment,
+            log: report.with_extension("log"),
+            timeout,
+            kubeconfig,
+        })
+    }
+
+    /// A failure skips the remaining commands of `before`, but not those of `after`.
+    /// The output of a failed command is printed, but is no part of the error, which the journal and the table store.
+    pub(super) fn run(
+        &self,
+        stage: Stage,
+        variant: &Variant,
+        variable_facts: &[(String, String)],
+        redactor: &Redactor,
+        live: &LiveView,
+    ) -> anyhow::Result<()> {
+        let runtime = BlockingRuntime::new()?;
+        let mut results = stage.commands(variant).iter().map(|command| {
+            let (key, program, log) = (stage.key(), command.program(), self.log.display());
+            let start = self.log.metadata().map_or(0, |log| log.len());
+            let result = runtime.block_on(self.execute(stage, command));
+            if result.is_err()
+                && let Ok(tail) = self.output_tail(start)
+                && !tail.is_empty()
+            {
+                let tail = redactor.output(&tail, command, &variant.values, variable_facts);
+                live.print_message(&format!(
+                    "the output of the `{key}` command {program} ends with:\n{tail}"
+                ));
+            }
+            result.map_err(|error| {
+                anyhow!("the `{key}` command {program} {error:#}; its output is in {log}")
+            })
+        });
+        let result = results.by_ref().collect();
+        if stage == Stage::After {
+            results.for_each(drop);
+        }
+        result
+    }
+
+    /// Returns the last lines of the log after the offset `start`.
+    fn output_tail(&self, start: u64) -> io::Result<String> {
+        let mut log = File::open(&self.log)?;
+        let offset = start.max(log.metadata()?.len().saturating_sub(MAX_TAIL_BYTES));
+        log.seek(SeekFrom::Start(offset))?;
+        let mut bytes = Vec::new();
+        log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes)?;
+        let text = String::from_utf8_lossy(&bytes);
+        // A partial line may have lost the name by which a secret is recognised.
+        let lines = text.split(['\n', '\r']).skip(usize::from(offset > start));
+        let mut lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
+        Ok(lines
+            .split_off(lines.len().saturating_sub(MAX_TAIL_LINES))
+            .join("\n"))
+    }
+
+    async fn execute(&self, stage: Stage, command: &CommandSpec) -> anyhow::Result<()> {
+        let stop = signals::new_stop();
+        let spawn = || {
+            let log = File::options()
+                .create(true)
+                .append(true)
+                .mode(0o600)
+                .open(&self.log)?;
+            let program =
+                local_path(command).map_or_else(|| Ok(command.program().into()), absolute)?;
+            // Ctrl-C must not reach a server that the cleanup still needs.
+            programs::detached_command(program, &log)?
+                .args(command.words.iter().skip(1))
+                .current_dir(&command.directory)
+                .envs(self.environment.iter().cloned())
+                .spawn()
+        };
+        // A command that survived a SIGKILL of this process would change the target during the resumed runs.
+        let watchdog = Watchdog::start(self.kubeconfig.path()).ok();
+        let mut child = spawn().context("cannot start")?;
+        if let Some((watchdog, group)) = watchdog.as_ref().zip(programs::group_of(&child)) {
+            watchdog.watch(group).ok();
+        }
+        let error = tokio::select! {
+            biased;
+            status = child.wait() => {
+                let status = status?;
+                ensure!(status.success(), "failed ({status})");
+                return Ok(());
+            }
+            () = stop.stopped(), if stage == Stage::Before => anyhow!("was interrupted"),
+            () = stop.aborted() => anyhow!("was interrupted"),
+            () = tokio::time::sleep(self.timeout) => anyhow!("did not end within {:?} (`commandTimeout`)", self.timeout),
+        };
+        programs::terminate_child(&mut child).await;
+        Err(error)
+    }
+}
+
+/// Returns the files with which kubectl and Helm use the run's target instead of the current context. These are the user's
+/// own files where possible, so that a command can add a cluster to them.
+fn kubeconfig_paths(
+    request: &RunRequest,
+    temporary: &mut NamedTempFile,
+) -> anyhow::Result<Vec<PathBuf>> {
+    let mut paths = vec![temporary.path().to_owned()];
+    let source = match &request.target.choice {
+        Ok(TargetChoice::Cluster(cluster)) => &cluster.source,
+        // The simulator exists only during the run, so commands get no cluster.
+        Ok(TargetChoice::Sim(_)) => return Ok(paths),
+        Err(_) => return Ok(Vec::new()),
+    };
+    let TargetSource::Kubeconfig { path, context } = source else {
+        temporary.write_all(to_kubeconfig(&kube_config(source)?)?.as_bytes())?;
+        return Ok(paths);
+    };
+    let environment = Environment::from_process();
+    let mut own = path
+        .clone()
+        .map_or_else(|| environment.kubeconfig_files(), |path| vec![path]);
+    if own.is_empty() {
+        own.extend(environment.home_kubeconfig());
+    }
+    let current = context_of(&TargetSource::Kubeconfig {
+        path: path.clone(),
+        context: None,
+    });
+    if context.is_none() || *context == current {
+        return Ok(own);
+    }
+    // The first file that sets the current context wins.
+    serde_json::to_writer(
+        temporary,
+        &json!({"apiVersion": "v1", "kind": "Config", "current-context": context}),
+    )?;
+    paths.extend(own);
+    Ok(paths)
+}

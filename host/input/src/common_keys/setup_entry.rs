@@ -1,0 +1,240 @@
+//! Parses `setup`: the objects that are created before the load and deleted after it.
+
+use std::time::Duration;
+
+use kperf_formats::json_pointer;
+use serde_json::{Value, json};
+
+use crate::{
+    document::{FieldReader, get_non_null, source_map},
+    keys::{Key, keys},
+    yaml_value::{Mapping, Yaml},
+};
+
+/// The keys of an entry of `setup`.
+pub const SETUP_KEYS: &[Key] = keys! {
+    /// A YAML or JSON file with manifests, or a directory of such files. The path is relative to this file.
+    "file": String, one_of();
+    /// A manifest. Without `metadata.namespace`, a namespaced object is created in the run's namespace.
+    "manifest": Map(&Any), one_of();
+    /// Number of copies of each manifest. Use `$index` to give each copy its own name.
+    "count": Range(0, 1_000_000), default("1");
+    /// Length in bytes of the text that replaces `$payload`.
+    "payload": Range(0, MAX_PAYLOAD_BYTES), default("0");
+    /// Objects created per second. 0 means no rate limit.
+    "rate": Rate, default("0");
+    /// Creates the manifests as written, without substituting variables. Use it for the install manifests of other projects.
+    "literal": Boolean, default("false");
+    /// Waits until the entry's objects are ready. `true` uses the usual status of each kind.
+    "ready": AnyOf(&[Boolean, Mapping(READY_KEYS)]);
+    /// How long to wait for `ready`.
+    "timeout": Duration, default("2m");
+    /// Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.
+    "wait": Duration, one_of();
+};
+const READY_KEYS: &[Key] = keys! {
+    /// The type of a status condition, such as `Ready`.
+    "condition": String, one_of();
+    /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
+    "field": String, one_of();
+    /// The value of `field`, or the status of `condition`. Without it, the field must exist, and the condition must be `True`.
+    "equals": Any;
+};
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
+/// The request size limit of API servers.
+const MAX_PAYLOAD_BYTES: i64 = 3 << 20;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum SetupEntry {
+    Objects(Box<SetupObjects>),
+    Wait(Duration),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SetupObjects {
+    pub source: ManifestSource,
+    /// Number of copies of each manifest.
+    pub count: u64,
+    /// The length of `$payload`.
+    pub payload_bytes: Option<u64>,
+    /// Objects per second; 0 = no rate limit.
+    pub rate_per_sec: f64,
+    /// The key path of the source, such as `setup[1].file`.
+    pub path: String,
+    pub is_literal: bool,
+    /// What to wait for after the creation, and the timeout.
+    pub ready: Option<(Readiness, Duration)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Readiness {
+    ByKind,
+    Condition(String),
+    Field {
+        pointer: String,
+        equals: Option<Value>,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum ManifestSource {
+    /// A file or a directory.
+    File(String),
+    Inline(Value),
+}
+
+impl SetupEntry {
+    /// The entry in normal form.
+    pub fn to_json(&self) -> Value {
+        let objects = match self {
+            Self::Wait(duration) => return json!({"wait": duration.as_secs_f64()}),
+            Self::Objects(objects) => objects,
+        };
+        let (key, source) = match &objects.source {
+            ManifestSource::File(path) => ("file", json!(path)),
+            ManifestSource::Inline(manifest) => ("manifest", manifest.clone()),
+        };
+        let mut entry = json!({key: source, "count": objects.count, "payload": objects.payload_bytes.unwrap_or(0), "rate": objects.rate_per_sec});
+        if objects.is_literal {
+            entry["literal"] = true.into();
+        }
+        if let Some((readiness, timeout)) = &objects.ready {
+            entry["timeout"] = timeout.as_secs_f64().into();
+            entry["ready"] = match readiness {
+                Readiness::ByKind => true.into(),
+                Readiness::Condition(name) => json!({"condition": name}),
+                Readiness::Field { pointer, equals } => json!({"field": pointer, "equals": equals}),
+            };
+        }
+        entry
+    }
+}
+
+impl FieldReader<'_> {
+    pub(crate) fn setup(&mut self, top: &Mapping) -> Vec<SetupEntry> {
+        let key = "setup";
+        match get_non_null(top, key) {
+            None => Vec::new(),
+            Some(Yaml::Sequence(items)) => items
+                .iter()
+                .enumerate()
+                .filter_map(|(index, item)| {
+                    self.setup_entry(&source_map::item_path(key, index), item)
+                })
+                .collect(),
+            Some(_) => {
+                let message = "must be a list of entries such as `{file: widget.yaml}`";
+                self.add_problem(key, message);
+                Vec::new()
+            }
+        }
+    }
+
+    fn setup_entry(&mut self, path: &str, item: &Yaml) -> Option<SetupEntry> {
+        const EXPECTED: &str =
+            "must be a mapping with exactly one of `file`, `manifest` and `wait`";
+        let Yaml::Mapping(map) = item else {
+            self.add_problem(path, EXPECTED);
+            return None;
+        };
+        let all_known = self.check_keys(path, map, SETUP_KEYS);
+        let keys = ["file", "manifest", "wait"];
+        let (key, source) = match keys.map(|key| get_non_null(map, key)) {
+            [Some(_), None, None] => {
+                let file = self.string(path, map, "file");
+                ("file", file.map(ManifestSource::File))
+            }
+            [None, Some(manifest), None] => {
+                let manifest = self.json(&source_map::key_path(path, "manifest"), manifest);
+                ("manifest", manifest.map(ManifestSource::Inline))
+            }
+            [None, None, Some(_)] => return self.setup_wait(path, map),
+            // A misspelt key was already reported.
+            [None, None, None] if !all_known && !self.lenient => return None,
+            _ => {
+                self.add_problem(path, EXPECTED);
+                return None;
+            }
+        };
+        let count = self.bounded_integer(path, map, "count");
+        let payload_bytes = self.bounded_integer(path, map, "payload");
+        let rate_per_sec = self.rate(path, map, "rate").unwrap_or(0.0);
+        if rate_per_sec != 0.0 && rate_per_sec < 0.001 {
+            let message = "must be at least 0.001 objects per second, or 0 for no rate limit";
+            self.add_problem(&source_map::key_path(path, "rate"), message);
+        }
+        Some(SetupEntry::Objects(Box::new(SetupObjects {
+            is_literal: self.boolean(path, map, "literal").unwrap_or(false),
+            ready: self.setup_ready(path, map),
+            source: source?,
+            count: count.unwrap_or(1),
+            payload_bytes,
+            rate_per_sec,
+            path: source_map::key_path(path, key),
+        })))
+    }
+
+    fn setup_ready(&mut self, path: &str, map: &Mapping) -> Option<(Readiness, Duration)> {
+        let timeout = self.duration(path, map, "timeout");
+        let readiness = match get_non_null(map, "ready") {
+            Some(Yaml::Mapping(ready)) => {
+                self.readiness(&source_map::key_path(path, "ready"), ready)
+            }
+            None if timeout.is_some() => {
+                self.add_problem(&source_map::key_path(path, "timeout"), "requires `ready`");
+                None
+            }
+            None => None,
+            Some(_) => {
+                let is_enabled = self.boolean(path, map, "ready");
+                if is_enabled.is_none()
+                    && let Some(problem) = self.problems.last_mut()
+                {
+                    problem.message.push_str(
+                        "; to wait for a condition, use a mapping such as `{condition: Ready}`",
+                    );
+                }
+                is_enabled?.then_some(Readiness::ByKind)
+            }
+        };
+        Some((readiness?, timeout.unwrap_or(DEFAULT_TIMEOUT)))
+    }
+
+    fn readiness(&mut self, path: &str, map: &Mapping) -> Option<Readiness> {
+        self.check_keys(path, map, READY_KEYS);
+        let equals = get_non_null(map, "equals").and_then(|value| self.json(path, value));
+        let readiness = match ["condition", "field"].map(|key| self.string(path, map, key)) {
+            [Some(name), None] if equals.is_none() => Ok(Readiness::Condition(name)),
+            [Some(name), None] => {
+                let status = equals.as_ref().and_then(kperf_variables::condition_status);
+                let readiness = status.map(|status| Readiness::Field {
+                    pointer: format!("/status/conditions/[type={name}]/status"),
+                    equals: Some(status.into()),
+                });
+                readiness.ok_or_else(|| {
+                    "the `equals` of a condition is True, False or Unknown".to_owned()
+                })
+            }
+            [None, Some(pointer)] => {
+                json_pointer::parse(&pointer).map(|_| Readiness::Field { pointer, equals })
+            }
+            _ => Err(
+                "expected true, {condition: Ready} or {field: /status/phase, equals: Running}"
+                    .to_owned(),
+            ),
+        };
+        readiness
+            .map_err(|message| self.add_problem(path, message))
+            .ok()
+    }
+
+    fn setup_wait(&mut self, path: &str, map: &Mapping) -> Option<SetupEntry> {
+        for key in ["count", "payload", "rate", "literal", "ready", "timeout"] {
+            if get_non_null(map, key).is_some() {
+                let message = "is only valid with `file` or `manifest`";
+                self.add_problem(&source_map::key_path(path, key), message);
+            }
+        }
+        self.duration(path, map, "wait").map(SetupEntry::Wait)
+    }
+}

@@ -1,0 +1,326 @@
+//! Polls the components from a dedicated thread, off the measured path.
+
+use std::{
+    path::Path,
+    sync::{Arc, Weak},
+    time::{Duration, Instant},
+};
+
+use anyhow::Context as _;
+use kperf_cluster::{
+    api::Cluster,
+    observe::{ComponentSpec, EndpointPoller, KubeletPoller, Round, Source},
+};
+use kperf_engine::{StopSignal, config::Target};
+use kperf_process::{blocking_runtime::BlockingRuntime, shutdown};
+use kperf_report::{Finding, Metric};
+use parking_lot::Mutex;
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, oneshot, watch},
+    task::JoinSet,
+    time::timeout,
+};
+
+use super::{Observed, Work, gaps::LATE_BASELINE, pprof, recorder::Recorder};
+
+/// A period starts without the baseline of a component that takes longer.
+const BASELINE_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_BASELINE_RENEWALS: usize = 2;
+/// Kubelets refresh their values within 20 s.
+const END_TIMEOUT: Duration = Duration::from_secs(25);
+const MISSING_END: &str = "the values at the end are missing";
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Polls only while a [`Period`] exists. The thread ends with the last clone.
+#[derive(Clone)]
+pub struct Observer {
+    cluster: Cluster,
+    components: Vec<Arc<Component>>,
+    /// Notifies after each round of any component.
+    rounds: watch::Sender<()>,
+    runtime: Handle,
+    _thread: Arc<oneshot::Sender<()>>,
+}
+
+struct Component {
+    spec: Arc<ComponentSpec>,
+    recorders: Mutex<Vec<Weak<Mutex<Recorder>>>>,
+    poll_now: Notify,
+}
+
+/// Records all components until it is stopped, or its last clone is dropped.
+#[derive(Clone)]
+pub struct Period {
+    observer: Observer,
+    recorders: Arc<[Arc<Mutex<Recorder>>]>,
+}
+
+impl Observer {
+    pub fn start(target: &Target, specs: &[ComponentSpec]) -> anyhow::Result<Self> {
+        let (thread, is_dropped) = oneshot::channel();
+        let (started, has_started) = std::sync::mpsc::channel();
+        let run = move || {
+            BlockingRuntime::new().map(|runtime| {
+                runtime.block_on(async {
+                    started.send(Handle::current()).ok();
+                    is_dropped.await.ok();
+                })
+            })
+        };
+        std::thread::Builder::new()
+            .name("observer".to_owned())
+            .spawn(run)?;
+        let runtime: Handle = has_started.recv().context("cannot start the observer")?;
+        let _guard = runtime.enter();
+        let cluster = Cluster::new(target)?;
+        let rounds = watch::Sender::new(());
+        let mut components = Vec::new();
+        for spec in specs {
+            let component = Arc::new(Component {
+                spec: Arc::new(spec.clone()),
+                recorders: Mutex::default(),
+                poll_now: Notify::new(),
+            });
+            // With a connection of its own, an aggregated API is always scraped through the same API server.
+            let poller = match spec.is_aggregated_api() {
+                true => Poller::new(&Cluster::new(target)?, spec),
+                false => Poller::new(&cluster, spec),
+            };
+            runtime.spawn(Arc::clone(&component).run(poller, rounds.clone()));
+            components.push(component);
+        }
+        Ok(Self {
+            cluster,
+            components,
+            rounds,
+            runtime: runtime.clone(),
+            _thread: Arc::new(thread),
+        })
+    }
+
+    /// The runtime of the observer's thread.
+    pub fn runtime(&self) -> &Handle {
+        &self.runtime
+    }
+
+    /// Saves the Go profiles of the components until `end`.
+    pub(super) fn profile(&self, directory: &Path, end: &StopSignal) -> JoinSet<Vec<Finding>> {
+        let _guard = self.runtime.enter();
+        self.components
+            .iter()
+            .map(|component| Arc::clone(&component.spec))
+            .map(|spec| pprof::record(self.cluster.clone(), spec, directory.into(), end.clone()))
+            .collect()
+    }
+
+    /// Starts a period, and waits for its baseline. The work must follow at once.
+    pub async fn open(&self) -> Period {
+        let period = self.start_period(Instant::now());
+        period.wait_for_baseline().await;
+        // The fast components have been idle while the slow ones responded.
+        for _ in 0..MAX_BASELINE_RENEWALS {
+            for (component, recorder) in self.components.iter().zip(&*period.recorders) {
+                if recorder.lock().renew_baseline(Instant::now()) {
+                    component.poll_now.notify_one();
+                }
+            }
+            period.wait_for_baseline().await;
+        }
+        for recorder in period.recorders.iter() {
+            recorder.lock().start_work(Instant::now());
+        }
+        period
+    }
+
+    pub fn start_period(&self, work_start: Instant) -> Period {
+        let now = Instant::now();
+        let subscribed = self.components.iter().map(|component| {
+            let recorder = Arc::new(Mutex::new(Recorder::new(Arc::clone(&component.spec), now)));
+            recorder.lock().start_work(work_start);
+            component.recorders.lock().push(Arc::downgrade(&recorder));
+            component.poll_now.notify_one();
+            recorder
+        });
+        Period {
+            observer: self.clone(),
+            recorders: subscribed.collect(),
+        }
+    }
+}
+
+impl Period {
+    pub async fn wait_for_baseline(&self) {
+        let is_done = |recorder: &Recorder| recorder.has_baseline() || recorder.gaps.is_at_boundary;
+        self.wait_until(is_done, BASELINE_TIMEOUT, LATE_BASELINE)
+            .await;
+    }
+
+    /// Returns the name and the latest error of each component that had one.
+    pub fn failures(&self) -> Vec<(String, String)> {
+        self.recorders
+            .iter()
+            .map(|recorder| recorder.lock())
+            .filter_map(|recorder| {
+                Some((recorder.spec.name.clone(), recorder.gaps.reason.clone()?))
+            })
+            .collect()
+    }
+
+    /// Passes the metrics so far to `callback` after each round, until the period is stopped or dropped.
+    pub fn on_round(&self, mut callback: impl FnMut(&[Metric]) + Send + 'static) {
+        let (recorders, mut rounds) = (
+            Arc::downgrade(&self.recorders),
+            self.observer.rounds.subscribe(),
+        );
+        self.observer.runtime.spawn(async move {
+            while rounds.changed().await.is_ok()
+                && let Some(recorders) = recorders.upgrade()
+                && recorders
+                    .iter()
+                    .all(|recorder| recorder.lock().end.is_none())
+            {
+                let metrics = recorders
+                    .iter()
+                    .flat_map(|recorder| recorder.lock().metrics(Work::default()));
+                callback(&metrics.collect::<Vec<_>>());
+            }
+        });
+    }
+
+    /// Ends the period and starts its last polls, without waiting for them.
+    pub fn stop(&self) {
+        for (component, recorder) in self.observer.components.iter().zip(&*self.recorders) {
+            recorder.lock().stop(Instant::now());
+            component.poll_now.notify_one();
+        }
+    }
+
+    /// Returns a copy that ends now. Waits only for the values of endpoints, because those of kubelets have timestamps.
+    pub async fn stopped_copy(&self) -> Self {
+        let components = self.observer.components.iter().zip(&*self.recorders);
+        let recorders = components.map(|(component, recorder)| {
+            // The lock prevents a round that only the original would receive.
+            let mut subscribers = component.recorders.lock();
+            let copy = Arc::new(Mutex::new(recorder.lock().clone()));
+            subscribers.push(Arc::downgrade(&copy));
+            copy
+        });
+        let copy = Self {
+            observer: self.observer.clone(),
+            recorders: recorders.collect(),
+        };
+        copy.stop();
+        let is_done = |recorder: &Recorder| recorder.is_finished() || recorder.reads_kubelets();
+        copy.wait_until(is_done, END_TIMEOUT, MISSING_END).await;
+        copy
+    }
+
+    /// Waits for the values at the end of a stopped period.
+    pub async fn results(&self, work: Work) -> Observed {
+        let delays = self
+            .recorders
+            .iter()
+            .map(|recorder| recorder.lock().end_delay());
+        let limit = END_TIMEOUT + delays.max().unwrap_or_default();
+        self.wait_until(Recorder::is_finished, limit, MISSING_END)
+            .await;
+        self.results_so_far(work)
+    }
+
+    /// Does not poll.
+    pub fn results_so_far(&self, work: Work) -> Observed {
+        let mut observed = Observed::default();
+        let mut without_pod = Vec::new();
+        for recorder in self.recorders.iter() {
+            let recorder = recorder.lock();
+            recorder.add_results(work, &mut observed);
+            without_pod.extend(
+                recorder
+                    .lacks_static_pod()
+                    .then(|| recorder.spec.name.clone()),
+            );
+        }
+        observed
+            .findings
+            .extend(super::findings::missing_static_pods(&without_pod));
+        observed
+    }
+
+    /// True if any component has had a reading.
+    pub fn has_readings(&self) -> bool {
+        (self.recorders.iter()).any(|recorder| recorder.lock().has_readings())
+    }
+
+    async fn wait_until(&self, is_done: fn(&Recorder) -> bool, limit: Duration, failure: &str) {
+        let pending = || {
+            self.recorders
+                .iter()
+                .filter(|recorder| !is_done(&recorder.lock()))
+        };
+        let mut rounds = self.observer.rounds.subscribe();
+        let done = async { while pending().count() > 0 && rounds.changed().await.is_ok() {} };
+        shutdown::with_grace(SHUTDOWN_TIMEOUT, timeout(limit, done)).await;
+        pending().for_each(|recorder| recorder.lock().gaps.miss_boundary(failure));
+    }
+}
+
+impl Component {
+    async fn run(self: Arc<Self>, mut poller: Poller, rounds: watch::Sender<()>) {
+        let mut started = Instant::now();
+        loop {
+            let delay = self
+                .interval()
+                .unwrap_or(Duration::MAX)
+                .saturating_sub(started.elapsed());
+            timeout(delay, self.poll_now.notified()).await.ok();
+            if self.interval().is_none() {
+                continue;
+            }
+            started = Instant::now();
+            let round = poller.poll().await;
+            for recorder in self.recorders.lock().iter().filter_map(Weak::upgrade) {
+                recorder.lock().add(&round, started..Instant::now());
+            }
+            rounds.send_replace(());
+        }
+    }
+
+    /// Returns `None` if no recorder needs another round.
+    fn interval(&self) -> Option<Duration> {
+        let mut recorders = self.recorders.lock();
+        recorders.retain(|recorder| {
+            recorder
+                .upgrade()
+                .is_some_and(|recorder| !recorder.lock().is_finished())
+        });
+        recorders
+            .iter()
+            .filter_map(Weak::upgrade)
+            .map(|recorder| recorder.lock().interval())
+            .min()
+    }
+}
+
+enum Poller {
+    Kubelets(Box<KubeletPoller>),
+    Endpoint(Box<EndpointPoller>),
+}
+
+impl Poller {
+    fn new(cluster: &Cluster, spec: &ComponentSpec) -> Self {
+        match &spec.source {
+            Source::Kubelets(pods) => Self::Kubelets(Box::new(KubeletPoller::new(cluster, pods))),
+            Source::Endpoint(endpoint) => {
+                Self::Endpoint(Box::new(EndpointPoller::new(cluster, endpoint)))
+            }
+        }
+    }
+
+    async fn poll(&mut self) -> Round {
+        match self {
+            Self::Kubelets(poller) => poller.poll().await,
+            Self::Endpoint(poller) => poller.poll().await,
+        }
+    }
+}

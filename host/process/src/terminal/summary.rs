@@ -1,0 +1,144 @@
+//! Prints the summaries of a command, and the `RESULT:` line that ends its output.
+//!
+//! A command may print several summaries, and its exit code may change after the last one, for example if an output
+//! cannot be written. The results are therefore collected, and [`finish`] prints one line when the process exits.
+
+use std::{
+    io::{self, IsTerminal as _},
+    sync::OnceLock,
+};
+
+use kperf_report::Report;
+use kperf_results::terminal_summary::{ResultLine, Style, render_report};
+use parking_lot::Mutex;
+use run_result::RunResult;
+
+use super::{allows_colours, is_stderr_terminal, print_sanitised, report_failure};
+use crate::exit_code::Exit;
+
+static STYLE: OnceLock<Style> = OnceLock::new();
+static PRINTED: Mutex<Printed> = Mutex::new(Printed::NOTHING);
+
+/// The summaries that have been printed.
+struct Printed {
+    results: Vec<ResultLine>,
+    /// True if standard output carries data, or cannot be written.
+    on_stderr: bool,
+}
+
+impl Printed {
+    const NOTHING: Self = Self {
+        results: Vec::new(),
+        on_stderr: false,
+    };
+}
+
+/// Applies the global flags to all summaries.
+pub fn init(verbose: bool, plain: bool) {
+    let colour = allows_colours(plain);
+    STYLE.get_or_init(|| Style { verbose, colour });
+}
+
+/// Returns the style for a summary on standard error or standard output.
+pub fn style(on_stderr: bool) -> Style {
+    let is_terminal = if on_stderr {
+        is_stderr_terminal()
+    } else {
+        io::stdout().is_terminal()
+    };
+    let mut style = STYLE.get().copied().unwrap_or_default();
+    style.colour &= is_terminal;
+    style
+}
+
+/// A summary that is ready to be printed.
+#[derive(Debug)]
+pub struct Summary {
+    /// Rendered by a [`kperf_results::terminal_summary::Layout`], in the [`style`] of its stream.
+    pub text: String,
+    pub result: ResultLine,
+    pub on_stderr: bool,
+}
+
+impl Summary {
+    pub fn from_report(report: &Report, on_stderr: bool) -> Self {
+        super::recorded_warnings::add_findings(report);
+        Self {
+            text: render_report(report, style(on_stderr)),
+            result: ResultLine::from_report(report),
+            on_stderr,
+        }
+    }
+
+    /// Prints the summary, and records its result for [`finish`]. Returns false if it cannot be written.
+    #[must_use]
+    pub fn print(self) -> bool {
+        let is_printed = report_failure(print_sanitised(&self.text, self.on_stderr));
+        let mut printed = PRINTED.lock();
+        printed.results.push(self.result);
+        printed.on_stderr |= self.on_stderr || !is_printed;
+        is_printed
+    }
+}
+
+/// Prints the summary of a report. Returns false if it cannot be written.
+#[must_use]
+pub fn print_report(report: &Report, on_stderr: bool) -> bool {
+    Summary::from_report(report, on_stderr).print()
+}
+
+/// Prints the figures of a run that has no result yet, on standard error.
+pub fn print_interim(report: &Report) {
+    let figures = render_report(report, style(true));
+    // The line breaks keep a progress bar from overwriting the text.
+    let text = format!("\n\nThe cleanup is still running. The figures so far:\n\n{figures}\n");
+    print_sanitised(&text, true).ok();
+}
+
+/// Omits the result line for the summaries so far: a dry run has no result, and the launcher of a pod reports the result
+/// of the pod.
+pub fn discard_results() {
+    *PRINTED.lock() = Printed::NOTHING;
+}
+
+/// Prints the result line, if a summary was printed. Returns the exit code of the process.
+#[must_use]
+pub fn finish(exit: Exit) -> Exit {
+    let Printed { results, on_stderr } = std::mem::replace(&mut *PRINTED.lock(), Printed::NOTHING);
+    let Some(result) = ResultLine::worst(&results) else {
+        return exit;
+    };
+    let print = |exit: Exit, on_stderr| {
+        let line = reconcile(result.clone(), exit).render(exit as u8, style(on_stderr));
+        report_failure(print_sanitised(&line, on_stderr))
+    };
+    if print(exit, on_stderr) {
+        return exit;
+    }
+    let exit = exit.combine(Exit::Output);
+    print(exit, true);
+    exit
+}
+
+/// Makes the result agree with the exit code, which takes precedence.
+fn reconcile(result: ResultLine, exit: Exit) -> ResultLine {
+    let error = |reason| ResultLine::new(RunResult::Error, reason);
+    match (exit, result.kind) {
+        (Exit::Success, RunResult::Completed | RunResult::Pass)
+        | (Exit::NotPassed, RunResult::Fail | RunResult::Inconclusive)
+        | (Exit::Failure, RunResult::Error) => result,
+        (Exit::Success, _) => ResultLine::new(RunResult::Completed, ""),
+        (Exit::NotPassed, _) => ResultLine::new(RunResult::Fail, ""),
+        (Exit::Failure | Exit::NoResult, _) => error(""),
+        (Exit::Usage, _) => error("invalid input"),
+        (Exit::Target, _) => error("cannot use the target"),
+        (Exit::Plugin, RunResult::Error) if !result.reason.is_empty() => result,
+        (Exit::Plugin, _) => error("a plugin failed"),
+        (Exit::Output, _) => error("an output could not be written"),
+        (Exit::Leftovers, _) => error("objects are left over"),
+        (Exit::Interrupted, _) => error("interrupted"),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,58 @@
+//! Terminates a run's programs and deletes their kubeconfig if this process is killed.
+//!
+//! `PR_SET_PDEATHSIG` would reach only direct children, and only on Linux. Instead, a shell waits for EOF on a pipe,
+//! which the kernel closes when this process dies.
+
+use std::{
+    io::{self, Write as _},
+    os::unix::process::CommandExt as _,
+    path::Path,
+    process::{Child, Command, Stdio},
+};
+
+use nix::unistd::Pid;
+
+use super::programs::GRACE_PERIOD;
+
+/// Reads process group IDs until EOF. `$1` is the kubeconfig, `$2` the seconds between SIGTERM and SIGKILL.
+const SCRIPT: &str = r#"
+trap '' HUP INT TERM
+groups=
+while read -r group; do groups="$groups -$group"; done
+rm -f -- "$1"
+[ -n "$groups" ] || exit
+kill -s TERM -- $groups
+sleep "$2"
+kill -s KILL -- $groups
+"#;
+
+pub struct Watchdog(Child);
+
+impl Watchdog {
+    pub fn start(kubeconfig: &Path) -> io::Result<Self> {
+        Command::new("/bin/sh")
+            .args(["-c", SCRIPT, "kperf-host-watchdog"])
+            .arg(kubeconfig)
+            .arg(GRACE_PERIOD.as_secs().to_string())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            // A separate process group lets the watchdog survive a signal to the run's group.
+            .process_group(0)
+            .spawn()
+            .map(Self)
+    }
+
+    pub fn watch(&self, group: Pid) -> io::Result<()> {
+        let mut pipe = self.0.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
+        pipe.write_all(format!("{group}\n").as_bytes())
+    }
+}
+
+impl Drop for Watchdog {
+    /// Kills the watchdog: the programs have ended or may keep running, and their IDs may have been reused.
+    fn drop(&mut self) {
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}

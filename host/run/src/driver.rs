@@ -1,0 +1,110 @@
+//! The order of the stages, for every kind of run.
+//!
+//! A command usually has one run. `rg run` has one for each group, and they pass through each stage together.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use anyhow::anyhow;
+use kperf_engine::StopSignal;
+use kperf_process::exit_code::{Exit, ExitError};
+
+use super::{
+    FinishedRun, Preflight, Run, Workload, cleanup, conclusion,
+    consent::{Consent, ForeignChanges},
+    earlier_reports,
+    job::{Job, Mode},
+    measurement, preview, setup,
+    signals::{self, EarlyExit},
+    target::{self, RunTarget, TargetChoice},
+    workload::ActiveRun,
+};
+use crate::output::live_progress::LiveView;
+
+/// Takes resolved runs as far as `mode` says. Returns an error only if a run has no report.
+pub fn run<W: Preflight + Workload>(
+    mut plans: Vec<(Job, W)>,
+    mode: Mode,
+    live: LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let Some((first, _)) = plans.first() else {
+        return Ok(FinishedRun::default());
+    };
+    let choice = first.target.clone();
+    if mode != Mode::Execute {
+        return preview::dry_run(plans, &live);
+    }
+    // An experiment stores no report for a run without results.
+    earlier_reports::track(plans.iter().flat_map(|(job, _)| {
+        let outputs = job.outputs.iter();
+        outputs.filter(move |output| job.supervisor.is_none() || output.version().is_some())
+    }));
+    let stop = signals::new_stop();
+    let _early_exit = EarlyExit::allow();
+    let target = check(&mut plans, &choice, &stop, &live);
+    // Invalid input and a lack of consent leave the files of an earlier run unchanged.
+    if matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
+        earlier_reports::keep();
+    } else {
+        earlier_reports::replace();
+    }
+    execute(plans, &target?, live)
+}
+
+/// The preview of runs that will be executed.
+fn check<W: Preflight>(
+    plans: &mut [(Job, W)],
+    choice: &TargetChoice,
+    stop: &StopSignal,
+    live: &LiveView,
+) -> Result<RunTarget, ExitError> {
+    let target = target::resolve(choice)?;
+    for (job, workload) in plans.iter_mut() {
+        workload.check(job, &target)?;
+        preview::control_plane::locate(&mut job.observe, &target, stop)?;
+    }
+    if choice.consent() == Consent::Pending {
+        let mut changes = ForeignChanges::default();
+        for (job, workload) in plans.iter() {
+            let writes = workload.writes(job, &target, live)?;
+            changes.add(&writes, &job.setup, &target, stop)?;
+        }
+        let consent = changes.confirm(stop)?;
+        for (job, _) in plans {
+            job.set_consent(consent);
+        }
+    }
+    Ok(target)
+}
+
+/// The stages after the preview.
+pub fn execute<W: Workload>(
+    plans: Vec<(Job, W)>,
+    target: &RunTarget,
+    mut live: LiveView,
+) -> Result<FinishedRun, ExitError> {
+    let mut runs = Vec::with_capacity(plans.len());
+    for (job, workload) in plans {
+        let run = Run::start(job, target.clone(), &live)?;
+        let measurement = workload.open(&run, &live)?;
+        runs.push(ActiveRun::new(run, Box::new(measurement)));
+    }
+    // Nothing returns between the set-up and the cleanup.
+    let measured = without_unwinding(|| {
+        for active in &mut runs {
+            setup::set_up(active, &live)?;
+        }
+        measurement::measure(&mut runs, &mut live)
+    });
+    // A later run may use a CRD of an earlier run.
+    for active in runs.iter_mut().rev() {
+        cleanup::clean_up(active, &live);
+    }
+    measured?;
+    conclusion::conclude_runs(runs, &live)
+}
+
+fn without_unwinding(stages: impl FnOnce() -> Result<(), ExitError>) -> Result<(), ExitError> {
+    catch_unwind(AssertUnwindSafe(stages)).unwrap_or_else(|_| {
+        Err(Exit::Failure.with_error(anyhow!("internal error; please report the panic above")))
+    })
+}

@@ -1,0 +1,145 @@
+//! The measurement stage: runs the workloads, and meanwhile monitors the API servers and the observed components.
+
+use kperf_monitoring::{
+    diagnosis::Load,
+    server_metrics::{self, ClientRequests, Observations, Observer, request_labels::SeriesClasses},
+};
+use kperf_process::{
+    exit_code::{Exit, ExitError},
+    shutdown,
+};
+use kperf_report::{ConditionKind, EndState, Finding, Report};
+use kperf_results::{estimate::idle_time_note, names::code, report_builder::MeasuredPhase};
+use run_result::rates::measured;
+
+use super::{Run, StopReason, signals, workload::ActiveRun};
+use crate::output::{live_progress::LiveView, run_exporters};
+
+/// Stores a report, or the reason why there is none, in each run. Returns an error if no run has started to measure.
+pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result<(), ExitError> {
+    for active in runs.iter_mut() {
+        active.measurement.prepare(&active.run, live)?;
+    }
+    let observer = start_observer(runs);
+    signals::disable_early_exit();
+    for active in runs.iter_mut() {
+        active.measured = active.measurement.start(&active.run).map(|()| None);
+    }
+    for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
+        let ended = active.measurement.measure(&mut active.run, live);
+        active.run.period.close();
+        active.measured = ended.map(|()| None);
+    }
+    // A timeout or an abort applies only to the workload, so only a signal shortens the last scrape. The scrape precedes
+    // the requests that fetch reports or clean up.
+    let observations = observer.map(|observer| observer.finish(shutdown::signal()));
+    for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
+        active.measured = active.measurement.report(&mut active.run, live);
+    }
+    add_server_metrics(observations.as_ref(), runs);
+    for active in runs {
+        let (run, Ok(Some(measured))) = (&active.run, &mut active.measured) else {
+            continue;
+        };
+        run.job.input_warnings.add_to(&mut measured.report);
+        record_timeout(run, &mut measured.report);
+        run.add_observation(&mut measured.report);
+        let note = idle_time_note(&measured.report);
+        measured.report.findings.extend(note);
+        if let Err(error) = active.measurement.store(measured, run) {
+            live.warn(format_args!("{error:#}"));
+        }
+        if measured.exit == Exit::Output {
+            live.print_message(&run_exporters::save_fallback_report(&measured.report));
+        }
+    }
+    Ok(())
+}
+
+/// Starts one observer of the API servers for all runs, and waits for its first scrape.
+fn start_observer(runs: &[ActiveRun<'_>]) -> Option<Observer> {
+    let first = &runs.first()?.run;
+    let thresholds: Vec<_> = runs
+        .iter()
+        .flat_map(|active| active.run.job.thresholds.clone())
+        .collect();
+    let mut observer = Observer::start(
+        &first.target.server,
+        first.has_own_simulator(),
+        first.job.server,
+        &thresholds,
+    )?;
+    observer.wait_until_ready();
+    for active in runs {
+        active.run.period.set_servers(observer.handle());
+    }
+    Some(observer)
+}
+
+/// Adds the servers' metrics for all runs together to each report, and compares them with the requests that the runs have sent.
+fn add_server_metrics(observations: Option<&Observations>, runs: &mut [ActiveRun<'_>]) {
+    let has_several = runs.len() > 1;
+    let (mut results, classes) = (Vec::new(), SeriesClasses::default());
+    for active in runs {
+        if let Ok(Some(measured)) = &mut active.measured {
+            classes.import(active.run.classes.export());
+            results.push(measured);
+        }
+    }
+    let complete = results.iter().filter(|measured| measured.has_all_requests);
+    let mut requests = ClientRequests::default();
+    for measured in complete.clone() {
+        requests.add_report(&measured.report, &classes);
+    }
+    let phases = complete.flat_map(|measured| &measured.report.phases);
+    let sent = Load::new(phases, |series| classes.key(series)).totals_by_type();
+    let all_phases = results.iter().flat_map(|measured| &measured.report.phases);
+    let load = Load::new(measured::phases(all_phases), |series| classes.key(series));
+    let mut servers = observations
+        .map(|observations| server_metrics::results(observations, &requests, &load))
+        .unwrap_or_default();
+    if has_several && !servers.metrics.is_empty() {
+        let message = "server metrics cover all runner groups combined";
+        servers
+            .findings
+            .push(Finding::info(code::SERVER_OF_ALL_GROUPS, message));
+        servers.facts.record(ConditionKind::ScrapesCoverOtherGroups);
+    }
+    for measured in results {
+        servers.add_to(&mut measured.report);
+        if measured.has_all_requests {
+            server_metrics::add_latency_breakdown(
+                &mut measured.report,
+                observations,
+                sent.clone(),
+                &classes,
+            );
+        }
+    }
+}
+
+impl Run {
+    /// Adds the results of the live thresholds, and the distributions that the other thresholds need.
+    pub fn add_threshold_data(&mut self, report: &mut Report, phases: &[MeasuredPhase]) {
+        // A benchmark may have added thresholds.
+        self.job.thresholds = self.thresholds.run_specs();
+        self.thresholds
+            .add_distributions(report, phases, &self.job.thresholds_and_measured());
+        self.thresholds.add_results(report);
+    }
+}
+
+fn record_timeout(run: &Run, report: &mut Report) {
+    // The work may have completed just as the timeout expired.
+    if let Some(StopReason::Timeout(limit)) = run.stop_reason()
+        && report.end_state() == Some(EndState::Interrupted)
+    {
+        let message = format!(
+            "the run timed out after {} s (--timeout)",
+            limit.as_secs_f64()
+        );
+        let finding = Finding::error(code::RUN_TIMEOUT, message);
+        report.findings.push(finding);
+        report.facts.record(ConditionKind::TimedOut);
+    }
+}

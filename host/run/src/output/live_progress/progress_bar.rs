@@ -1,0 +1,60 @@
+//! Terminal progress bars. Their text may come from untrusted sources, so it is sanitised like all terminal output.
+
+use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
+use kperf_process::terminal;
+use kperf_text::line;
+
+/// A progress bar on standard error, shown until [`Bar::finish`].
+#[derive(Clone, Debug)]
+pub struct Bar(ProgressBar);
+
+impl Bar {
+    /// `template` is an indicatif template.
+    pub fn new(template: &str) -> Self {
+        Self::styled(ProgressBar::no_length(), template)
+    }
+
+    /// Adds a bar below the other bars of `group`.
+    pub fn in_group(group: &MultiProgress, template: &str) -> Self {
+        Self::styled(group.add(ProgressBar::no_length()), template)
+    }
+
+    fn styled(bar: ProgressBar, template: &str) -> Self {
+        if let Ok(style) = ProgressStyle::with_template(template) {
+            bar.set_style(style.progress_chars("=> "));
+        }
+        Self(bar)
+    }
+
+    /// Sets `{prefix}` of the template.
+    pub fn set_name(&self, text: &str) {
+        self.0.set_prefix(line(text));
+    }
+
+    /// Sets `{msg}` of the template.
+    pub fn set_text(&self, text: &str) {
+        self.0.set_message(line(text));
+    }
+
+    pub fn set_done(&self, done: u64) {
+        self.0.set_position(done);
+    }
+
+    pub fn set_total(&self, total: u64) {
+        self.0.set_length(total);
+    }
+
+    /// Advances the `{spinner}` of the template.
+    pub fn tick(&self) {
+        self.0.tick();
+    }
+
+    /// Prints a message above the bar, in the format of [`terminal::print_message`].
+    pub fn print_message(&self, text: &str) {
+        self.0.println(terminal::format_message(text));
+    }
+
+    pub fn finish(&self) {
+        self.0.finish_and_clear();
+    }
+}

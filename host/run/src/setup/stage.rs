@@ -1,0 +1,100 @@
+//! The set-up stage of a run.
+
+use kperf_cluster::access::cleanup_scope::CleanupScope;
+use kperf_process::exit_code::ExitError;
+
+use super::SetupListener;
+use crate::{
+    Run,
+    output::live_progress::LiveView,
+    server_warnings,
+    signals::{self, CleanupGuard},
+    workload::ActiveRun,
+};
+
+/// Applies the set-up. From here on, the run may own objects, so it must reach its cleanup.
+pub(crate) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Result<(), ExitError> {
+    let ActiveRun {
+        run, measurement, ..
+    } = active;
+    let has_setup = run.job.setup.namespace().is_some();
+    let deletes_load_objects = measurement.load_objects(run).is_deletion_requested;
+    if has_setup || measurement.creates_objects() || deletes_load_objects {
+        active.cleanup_guard = Some(if run.target.in_process_server() {
+            CleanupGuard::without_warning()
+        } else {
+            CleanupGuard::for_run(&run.id, run.cleanup_command())
+        });
+    }
+    if has_setup || measurement.creates_objects() {
+        run.warn_about_unavailable_apis(live);
+    }
+    if has_setup {
+        measurement.apply_setup(run, live)?;
+        run.warn_about_inaccessible_namespace(live);
+        server_warnings::print_pending(live);
+        let containers = run.session()?.gate().load_objects().containers.clone();
+        run.job.containers = containers;
+    } else if deletes_load_objects && !measurement.creates_objects() {
+        // After a SIGKILL, the log is the only source of the ID. A benchmark prints it anyway.
+        live.print_message(&format!(
+            "run {}: the load's objects are deleted at the end",
+            run.id
+        ));
+    }
+    active.is_set_up = true;
+    Ok(())
+}
+
+impl Run {
+    /// Warns if Kubernetes will be unable to delete the run's namespaces. Later requests report an unusable target.
+    fn warn_about_unavailable_apis(&self, live: &LiveView) {
+        if self.job.setup.existing_namespace().is_some() || self.has_own_simulator() {
+            return;
+        }
+        let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {
+            return;
+        };
+        for api in runtime.block_on(session.find_unavailable_apis()) {
+            live.warn(format!(
+                "the aggregated API {} is down, so Kubernetes cannot finish deleting any namespace; the run's namespaces \
+                 will remain, empty, until that API is back; to use an existing namespace, pass --namespace",
+                kperf_text::line(&api)
+            ));
+        }
+    }
+
+    /// Warns if the set-up has found that the user cannot use the namespace. The load may be a test of denials.
+    fn warn_about_inaccessible_namespace(&self, live: &LiveView) {
+        let setup = &self.job.setup;
+        // The objects of a set-up may grant the access.
+        if let Some(namespace) = setup.existing_namespace()
+            && setup.templates().next().is_none()
+            && CleanupScope::of_run(&self.ledger.snapshot())
+                .denied
+                .contains(namespace)
+        {
+            live.warn(format!(
+                "{}: you lack the permission to list or create objects in this namespace; check its name and your roles",
+                kperf_text::flag("--namespace", namespace)
+            ));
+        }
+    }
+
+    /// Creates the run's namespace and the objects of the key `setup`.
+    pub fn apply_setup(
+        &self,
+        listener: impl SetupListener,
+        live: &LiveView,
+    ) -> Result<(), ExitError> {
+        let setup = &self.job.setup;
+        if let Some(namespace) = setup.namespace() {
+            live.print_message(&format!("run {}: using namespace {namespace}", self.id));
+        }
+        let (session, runtime) = (self.session()?, self.runtime()?);
+        signals::disable_early_exit();
+        let apply = setup.apply(session, self.target.is_simulator, &listener);
+        self.target
+            .without_scripted_responses(|| runtime.block_on(apply))
+    }
+}

@@ -1,0 +1,163 @@
+//! Limits on a benchmark's loads, so that a plugin cannot exhaust the memory of this process or start more runners than
+//! this machine or the cluster can hold.
+
+use std::sync::Arc;
+
+use kperf_engine::config::EngineConfig;
+use kperf_input::profile::{MAX_CLIENTS, MAX_CONNS};
+use kperf_runtime::{Failure, failure};
+use parking_lot::Mutex;
+
+use crate::{load::phases::PreparedPhase, runner_group::Placement};
+
+/// Maximum number of concurrent loads.
+const MAX_CONCURRENT_LOADS: u64 = 64;
+const MAX_LOADS_PER_RUN: u64 = 10_000;
+const MAX_RUNNERS_PER_LOAD: u64 = 10_000;
+/// Maximum number of concurrent runner pods, across all loads.
+const MAX_PODS: u64 = MAX_RUNNERS_PER_LOAD;
+/// Maximum number of concurrent local runner processes, across all loads.
+const MAX_PROCESSES: u64 = 64;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Usage {
+    loads: u64,
+    conns: u64,
+    clients: u64,
+    /// Pods or processes.
+    runners: u64,
+    started: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Senders {
+    /// This process, with the connections and clients of all runners.
+    InProcess { conns: u32, clients: u32 },
+    /// One local process per runner.
+    Processes,
+    /// One pod per runner.
+    Pods,
+}
+
+impl Senders {
+    pub(super) fn in_process(specs: &[PreparedPhase], config: &EngineConfig) -> Self {
+        let clients = specs.iter().map(|spec| spec.config.clients).max();
+        Self::InProcess {
+            conns: config.conns,
+            clients: clients.unwrap_or(0),
+        }
+    }
+
+    pub(super) fn for_placement(placement: &Placement) -> Self {
+        match placement {
+            Placement::Local(_) => Self::Processes,
+            Placement::Cluster { .. } => Self::Pods,
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct LoadLimits(Arc<Mutex<Usage>>);
+
+/// A load's share of the limits. Released when dropped.
+#[derive(Debug)]
+pub(super) struct LoadPermit {
+    usage: Arc<Mutex<Usage>>,
+    reserved: Usage,
+}
+
+impl LoadLimits {
+    pub(super) fn acquire(
+        &self,
+        load: &str,
+        runners: u32,
+        senders: Senders,
+    ) -> Result<LoadPermit, Failure> {
+        let mut usage = self.0.lock();
+        let base = Usage {
+            loads: 1,
+            started: 1,
+            ..Usage::default()
+        };
+        let runners = u64::from(runners);
+        let (reserved, runner_limit) = match senders {
+            Senders::InProcess { conns, clients } => {
+                let reserved = Usage {
+                    conns: conns.into(),
+                    clients: clients.into(),
+                    ..base
+                };
+                (reserved, ("concurrent runners", MAX_PODS))
+            }
+            Senders::Processes => (
+                Usage { runners, ..base },
+                ("concurrent local runner processes", MAX_PROCESSES),
+            ),
+            Senders::Pods => (Usage { runners, ..base }, ("concurrent runners", MAX_PODS)),
+        };
+        let checks = [
+            ("runners in one load", 0, runners, MAX_RUNNERS_PER_LOAD),
+            (
+                "loads in one run",
+                usage.started,
+                reserved.started,
+                MAX_LOADS_PER_RUN,
+            ),
+            (
+                "concurrent loads",
+                usage.loads,
+                reserved.loads,
+                MAX_CONCURRENT_LOADS,
+            ),
+            (
+                runner_limit.0,
+                usage.runners,
+                reserved.runners,
+                runner_limit.1,
+            ),
+            (
+                "concurrent connections",
+                usage.conns,
+                reserved.conns,
+                MAX_CONNS.into(),
+            ),
+            (
+                "concurrent clients",
+                usage.clients,
+                reserved.clients,
+                MAX_CLIENTS.into(),
+            ),
+        ];
+        for (resource, used, additional, max) in checks {
+            let total = used.saturating_add(additional);
+            if total > max {
+                return Err(failure(
+                    "invalid",
+                    format!("load `{load}`: {total} {resource} exceed the limit of {max}"),
+                ));
+            }
+        }
+        usage.started += reserved.started;
+        usage.loads += reserved.loads;
+        usage.conns += reserved.conns;
+        usage.clients += reserved.clients;
+        usage.runners += reserved.runners;
+        Ok(LoadPermit {
+            usage: Arc::clone(&self.0),
+            reserved,
+        })
+    }
+}
+
+impl Drop for LoadPermit {
+    fn drop(&mut self) {
+        let mut usage = self.usage.lock();
+        usage.loads -= self.reserved.loads;
+        usage.conns -= self.reserved.conns;
+        usage.clients -= self.reserved.clients;
+        usage.runners -= self.reserved.runners;
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,194 @@
+//! `servers.observer`: the user's components, or one that the plugin names, over the periods that the plugin chooses.
+
+mod plugin_component;
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use kperf_cluster::observe::ComponentSpec;
+use kperf_engine::{StopSignal, config::Target};
+use kperf_monitoring::{
+    observe::{Observed, Observer, Period, Work},
+    server_metrics::request_labels::SeriesClasses,
+};
+use kperf_report::{Finding, Severity};
+use kperf_runtime::{
+    Failure, async_trait,
+    benchmark::{Observation, ObserverHandle, OpenObserver},
+    failure,
+};
+use parking_lot::Mutex;
+use run_result::time_series::DOCUMENT_NAME;
+use tokio::{sync::OwnedSemaphorePermit, time::timeout};
+
+use super::{
+    api_server_monitoring::{acquire_handle_permit, to_measures},
+    host_state::{Host, unless_stopped},
+    plugin_thresholds::PluginThresholds,
+};
+
+pub(super) const MAX_OBSERVERS: usize = 16;
+/// How long a plugin's component may be unreachable at the start of a period.
+const BASELINE_TIMEOUT: Duration = Duration::from_secs(6);
+/// The load of a part may already be running, so a slow component must not delay the plugin.
+const PART_BASELINE_WAIT: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+enum Components {
+    None,
+    User(Arc<kperf_run::Observation>),
+    Plugin(Box<Target>, Vec<ComponentSpec>),
+}
+
+struct PluginObserver {
+    components: Components,
+    /// The open period, and the number of phases that had ended before it.
+    period: Option<(Period, usize)>,
+    part: Option<String>,
+    warning_codes: Vec<String>,
+    single_requests: Arc<Mutex<Work>>,
+    /// The values of `single_requests` at the start and at the end of the period.
+    single_request_bounds: (Work, Option<Work>),
+    thresholds: PluginThresholds,
+    classes: Arc<SeriesClasses>,
+    stop: StopSignal,
+    _permit: OwnedSemaphorePermit,
+}
+
+pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, Failure> {
+    let permit = acquire_handle_permit(&host.observers, MAX_OBSERVERS, "observers")?;
+    let specs = entry.map(|entry| plugin_component::resolve(host, entry));
+    let components = match (specs.transpose()?, &host.observation) {
+        (Some(specs), _) if !host.benchmark.is_dry_run() => {
+            Components::Plugin(Box::new(host.target.clone()), specs)
+        }
+        (None, Some(observation)) => Components::User(Arc::clone(observation)),
+        _ => Components::None,
+    };
+    Ok(Box::new(PluginObserver {
+        components,
+        period: None,
+        part: None,
+        warning_codes: Vec::new(),
+        single_requests: Arc::clone(&host.work.single_requests),
+        single_request_bounds: Default::default(),
+        thresholds: host.thresholds.clone(),
+        classes: Arc::clone(&host.loads.classes),
+        stop: host.session.stop().clone(),
+        _permit: permit,
+    }))
+}
+
+impl Components {
+    async fn open(&self, is_part: bool) -> Result<Option<Period>, Failure> {
+        let (target, specs) = match self {
+            Self::None => return Ok(None),
+            Self::User(observation) if is_part => {
+                let period = observation.observer.start_period(Instant::now());
+                let baseline = period.wait_for_baseline();
+                timeout(PART_BASELINE_WAIT, baseline).await.ok();
+                return Ok(Some(period));
+            }
+            Self::User(observation) => return Ok(Some(observation.observer.open().await)),
+            Self::Plugin(target, specs) => (target, specs),
+        };
+        let observer = Observer::start(target, specs)
+            .map_err(|error| failure("failed", format!("{error:#}")))?;
+        let deadline = Instant::now() + BASELINE_TIMEOUT;
+        let first = observer.open().await;
+        let mut retry = None;
+        while !first.has_readings() {
+            if Instant::now() > deadline {
+                return Err(failure("unreachable", no_data_reason(&first)));
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+            retry = Some(observer.open().await);
+        }
+        Ok(Some(retry.unwrap_or(first)))
+    }
+}
+
+fn no_data_reason(period: &Period) -> String {
+    let findings = period.results_so_far(Work::default()).findings;
+    Vec::from_iter(findings.into_iter().map(|finding| finding.message)).join("; ")
+}
+
+#[async_trait]
+impl ObserverHandle for PluginObserver {
+    async fn start(&mut self, part: Option<String>) -> Result<(), Failure> {
+        self.period = None;
+        self.part.clone_from(&part);
+        let opening = self.components.open(part.is_some());
+        if let Some(period) = unless_stopped(&self.stop, opening).await? {
+            let (thresholds, start) = (self.thresholds.live.clone(), Instant::now());
+            period.on_round(move |metrics| {
+                let _ = thresholds.observe_components(metrics, part.as_deref(), start.elapsed());
+            });
+            self.single_request_bounds = (*self.single_requests.lock(), None);
+            self.period = Some((period, self.thresholds.recorder.with_phases(<[_]>::len)));
+        }
+        Ok(())
+    }
+
+    fn stop(&mut self) {
+        if let Some((period, _)) = &self.period {
+            period.stop();
+        }
+        let (_, end) = &mut self.single_request_bounds;
+        end.get_or_insert(*self.single_requests.lock());
+    }
+
+    async fn finish(&mut self, objects: Option<u64>) -> Observation {
+        if let (Components::User(observation), None, Some(_)) =
+            (&self.components, &self.part, objects)
+        {
+            *observation.objects.lock() = objects;
+        }
+        self.stop();
+        let recorder = &self.thresholds.recorder;
+        let mut observed = Observed::default();
+        if let Some((period, earlier_phases)) = self.period.take() {
+            let mut work = recorder.with_phases(|phases| {
+                let phases = phases.iter().skip(earlier_phases);
+                kperf_run::count_work(phases.flat_map(|phase| &phase.report.series), &self.classes)
+            });
+            if let (start, Some(end)) = self.single_request_bounds {
+                work.requests += end.requests - start.requests;
+                work.objects += end.objects - start.objects;
+            }
+            work.objects = objects.unwrap_or(work.objects);
+            let results =
+                unless_stopped(&self.stop, async { Ok(period.results(work).await) }).await;
+            observed = results.unwrap_or_else(|_| period.results_so_far(work));
+            if matches!(self.components, Components::Plugin(..)) {
+                let timeline = serde_json::to_string(&observed.timeline).unwrap_or_default();
+                recorder.add_document(DOCUMENT_NAME.to_owned(), [], timeline);
+            }
+        }
+        let is_note = |finding: &mut Finding| finding.severity == Severity::Info.as_str();
+        for note in observed.findings.extract_if(.., is_note) {
+            // The run reports the notes about the user's components.
+            if matches!(
+                (&self.components, &self.part),
+                (Components::Plugin(..), None)
+            ) {
+                recorder.add_finding(Severity::Info, &note.code, note.message);
+            }
+        }
+        let warnings = observed.findings.into_iter();
+        let (codes, warnings) = warnings
+            .map(|finding| (finding.code, finding.message))
+            .unzip();
+        self.warning_codes = codes;
+        Observation {
+            measures: to_measures(observed.metrics),
+            warnings,
+        }
+    }
+
+    fn warning_codes(&self) -> Vec<String> {
+        self.warning_codes.clone()
+    }
+}

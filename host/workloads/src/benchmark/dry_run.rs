@@ -1,0 +1,370 @@
+//! The preview of a benchmark, for its dry run and for the consent to change existing objects.
+//!
+//! In a dry run a plugin declares a change or attempts it: the host denies the attempt and records it. The host also
+//! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
+//! changes too, so that their grants are checked in time.
+
+use std::{collections::BTreeSet, rc::Rc, sync::atomic::Ordering::Relaxed};
+
+use kperf_cluster::{
+    Operation, RunId,
+    access::{
+        grant::{Grant, Verb},
+        policy::Policy,
+        rbac_preflight::Permission,
+    },
+    observe::ComponentSpec,
+    provisioning::nodepool,
+    run_preview::Intents,
+};
+use kperf_engine::config::Target;
+use kperf_input::common_keys::substitute_run_scope;
+use kperf_monitoring::server_metrics::ServerMetrics;
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    shutdown, terminal,
+};
+use kperf_results::threshold::ThresholdSpec;
+use kperf_run::{
+    driver,
+    job::{Job, Mode},
+    output::{live_progress::LiveView, sink::Destination},
+    preview::{DryRun, Plan, dry_run_cluster, inspect},
+    run_id,
+    setup::Setup,
+    signals::{self, EarlyExit},
+    target::{self, RunTarget, TargetChoice},
+};
+use kperf_runtime::{Failure, benchmark::Kind};
+use serde_json::Value;
+
+use self::silent::silent_dry_run;
+pub use self::silent::{validate_silently, writes};
+use super::{
+    Benchmark, grant_preflight, host_state::Host, measurement::BenchmarkWorkload,
+    virtual_nodes::eks,
+};
+use crate::{
+    load::{
+        self,
+        kind_discovery::{self, UnknownKind},
+        phases::PreparedPhase,
+    },
+    runner_group::{Placement, service_account_grants},
+};
+
+mod silent;
+
+pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
+const MAX_LOADS: usize = 32;
+/// Bounds the memory that such findings use.
+const MAX_FAILURES: usize = 20;
+
+/// The changes and loads that a plugin has declared in a dry run.
+#[derive(Default)]
+pub(super) struct Declarations {
+    pub(super) intents: Intents,
+    /// The plugin's own components, if they need more than its grants.
+    pub(super) components: Vec<ComponentSpec>,
+    /// The phases are scaled to the load of all runners together.
+    loads: Vec<(String, Vec<PreparedPhase>)>,
+    /// Whether the plugin attempted a write that was not a mere declaration.
+    pub(super) has_attempted_write: bool,
+    has_node_pool: bool,
+    can_abort: bool,
+    /// Whether the plugin passed a silent dry run.
+    has_passed: bool,
+    /// Whether the plugin ended a silent dry run by returning the denial of a write.
+    has_ended_at_write: bool,
+    /// Why a silent dry run ended before the plugin had declared everything.
+    failure: Option<String>,
+    /// The ID of a silent dry run.
+    run_id: String,
+    /// The error of a plugin that rejected its configuration in a silent dry run.
+    config_error: Option<String>,
+    rendered_digest: Option<Value>,
+    keeps_objects: bool,
+    /// The warnings among the findings of the dry run.
+    warnings: Vec<String>,
+}
+
+impl Host {
+    /// Like [`Host::check_can_modify`], but also records the operation in a dry run.
+    pub(super) fn check_can_perform(
+        &self,
+        operation: impl FnOnce() -> Operation,
+    ) -> Result<(), Failure> {
+        if self.benchmark.is_dry_run() {
+            self.declared.lock().intents.add_operation(&operation());
+        }
+        self.check_can_modify()
+    }
+
+    pub(super) fn declare_access(&self, verbs: &[Verb], gvk: &Kind, namespace: &str) {
+        if self.benchmark.is_dry_run() {
+            let intents = &mut self.declared.lock().intents;
+            for &verb in verbs {
+                intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
+            }
+        }
+    }
+
+    pub(super) fn declare_node_pool(&self) {
+        if self.benchmark.is_dry_run() {
+            let mut declared = self.declared.lock();
+            declared.has_node_pool = true;
+            // Of the permissions for a pool, the plugin needs a grant only for this one.
+            let creation = Permission::new(&["create"], "", "nodes", false);
+            declared.intents.add_host_permissions(&[creation], "");
+        }
+    }
+
+    pub(super) fn declare_load(&self, name: String, mut specs: Vec<PreparedPhase>) {
+        if !self.benchmark.is_dry_run() {
+            return;
+        }
+        // The plugin has built the profile, so the user knows only the name of the load.
+        for entry in specs.iter_mut().flat_map(|spec| &mut spec.generators) {
+            entry.location = format!("load `{name}`");
+        }
+        let mut declared = self.declared.lock();
+        if declared.loads.len() < MAX_LOADS {
+            declared.loads.push((name, specs));
+        } else {
+            let caveat =
+                format!("the dry run examined only the benchmark's first {MAX_LOADS} loads");
+            declared.intents.add_caveat(caveat);
+            declared.intents.has_unexamined_loads = true;
+        }
+    }
+
+    pub(super) fn declare_incomplete(&self, reason: &str) {
+        let intents = &mut self.declared.lock().intents;
+        if !intents.has_failed() || intents.caveats().len() < MAX_FAILURES {
+            intents.add_failure(kperf_text::one_line(reason, 1000));
+        }
+    }
+
+    pub(super) fn take_declared(&self) -> Declarations {
+        let mut declared = std::mem::take(&mut *self.declared.lock());
+        declared.rendered_digest = self.recorder.rendered_digest();
+        declared.keeps_objects = self.keeps_objects();
+        declared.warnings = self.recorder.warnings();
+        declared.can_abort = self.thresholds.can_abort.load(Relaxed);
+        declared
+    }
+}
+
+/// Runs the plugin with all its writes denied, and returns what it has declared.
+pub(super) fn run(
+    mut job: Job,
+    mut workload: BenchmarkWorkload,
+    live: &LiveView,
+) -> Result<DryRun, ExitError> {
+    signals::new_stop();
+    let _early_exit = EarlyExit::allow();
+    let targets = Targets::choose(&mut job, &workload.benchmark, live)?;
+    let Benchmark {
+        runners,
+        split_between,
+        pools,
+        ..
+    } = &workload.benchmark;
+    let (runners, removes_eks_tolerations) = (runners.clone(), pools.removes_eks_tolerations);
+    let accepts_commands =
+        split_between.is_some() || job.thresholds.iter().any(ThresholdSpec::can_abort);
+    // A dry run has no samples to evaluate.
+    job.thresholds.clear();
+    job.server = ServerMetrics::Off;
+    job.outputs
+        .retain(|output| accepts_dry_run(&output.destination, live));
+    workload
+        .benchmark
+        .kperf
+        .take_if(|result| !accepts_dry_run(&result.destination, live));
+    let id = job
+        .setup
+        .run_id()
+        .map_or_else(run_id::generate, str::to_owned);
+    let mut components = job.observe.clone();
+    substitute_run_scope(&mut components, job.setup.namespace(), &id)?;
+    job.id = Some(id.clone());
+    let (setup, grants, keep) = (
+        job.setup.clone(),
+        job.access.policy.all_grants(),
+        job.cleanup.keep,
+    );
+    let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
+    let policy = workload
+        .benchmark
+        .access(&job.access.policy, &run_id)
+        .policy;
+    let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
+
+    let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
+    terminal::summary::discard_results();
+    let declared = Rc::into_inner(declarations).and_then(|cell| cell.into_inner());
+    let Some(declared) = declared.filter(|_| mode == Mode::Preview) else {
+        return Ok(DryRun {
+            exit,
+            plan: None,
+            keeps_objects: false,
+        });
+    };
+
+    let Targets {
+        cluster,
+        cluster_declarations,
+        ..
+    } = targets;
+    let keeps_objects = declared.keeps_objects;
+    let declared = cluster_declarations.unwrap_or(declared);
+    let (mut intents, mut description) = (declared.intents, Vec::new());
+    if let Some(failure) = declared.failure {
+        intents.add_failure(failure);
+    }
+    if let Some(cluster) = &cluster {
+        let existing = check_grants(&intents, policy, &setup, cluster)?;
+        if !keep && !keeps_objects {
+            intents.add_cleanup(|namespace| !existing.contains(namespace));
+        }
+    }
+    for (name, specs) in &declared.loads {
+        if let Some(cluster) = &cluster {
+            discover_kinds(specs, &cluster.server, &setup);
+        }
+        let heading = format!("plan of load {name}:");
+        let (text, load_intents) = load::preview::describe(&heading, specs, 1, cluster.is_some());
+        description.push(text);
+        intents.merge(&load_intents);
+    }
+    if intents.is_empty() && cluster.is_some() {
+        add_grants(&mut intents, &grants);
+    }
+    if declared.has_node_pool {
+        nodepool::add_intents(&mut intents);
+        if removes_eks_tolerations {
+            eks::add_intents(&mut intents);
+        }
+    }
+    if matches!(runners, Some(Placement::Cluster { .. })) && declared.loads.is_empty() {
+        let caveat = "the benchmark declares no load, so the permissions that you pass on to its runners were not checked";
+        intents.add_caveat(caveat.to_owned());
+    }
+    components.extend(declared.components);
+    let mut plan = Plan {
+        cluster,
+        setup,
+        description,
+        intents,
+        components,
+    };
+    if let Some(Placement::Cluster { namespace, .. }) = &runners {
+        let policy = Policy {
+            run_namespace: plan.setup.namespace().map(str::to_owned),
+            ..Policy::default()
+        };
+        // The preview of the load has reported a generator that fails.
+        let grants: Vec<Grant> = declared
+            .loads
+            .iter()
+            .filter_map(|(_, specs)| service_account_grants(Vec::new(), &policy, specs, true).ok())
+            .flat_map(|(grants, _)| grants)
+            .collect();
+        plan.add_runner_pods(namespace, &grants, accepts_commands || declared.can_abort)?;
+    }
+    Ok(DryRun {
+        exit,
+        plan: Some(plan),
+        keeps_objects,
+    })
+}
+
+/// The empty report of a dry run must not replace the results of a real run, in a file or on a server.
+fn accepts_dry_run(destination: &Destination, live: &LiveView) -> bool {
+    if destination.has_content() {
+        live.print_message(&format!(
+            "dry run: {destination} exists, and is left unchanged"
+        ));
+        return false;
+    }
+    !destination.is_remote()
+}
+
+/// Warns about the grants that the plugin's own calls lack. Returns the namespaces of these calls that already exist.
+fn check_grants(
+    intents: &Intents,
+    policy: Policy,
+    setup: &Setup,
+    cluster: &RunTarget,
+) -> Result<BTreeSet<String>, ExitError> {
+    let (problem, existing) = inspect(cluster, shutdown::signal(), async |inspector| {
+        grant_preflight::find_missing(inspector, intents, policy, setup).await
+    })?;
+    problem.into_iter().for_each(terminal::warn);
+    Ok(existing)
+}
+
+struct Targets {
+    /// The target of the plugin's calls.
+    plugin: RunTarget,
+    /// The cluster that the preview queries.
+    cluster: Option<RunTarget>,
+    /// The declarations for `cluster`, if the plugin has a different target.
+    cluster_declarations: Option<Declarations>,
+}
+
+impl Targets {
+    /// The benchmark may be meant for another cluster than that of the current context. A silent dry run therefore tries
+    /// that context first, and the simulator is the fallback.
+    fn choose(job: &mut Job, benchmark: &Benchmark, live: &LiveView) -> Result<Self, ExitError> {
+        let same = |target: RunTarget| Self {
+            cluster: (!target.in_process_server()).then(|| target.clone()),
+            plugin: target,
+            cluster_declarations: None,
+        };
+        if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
+            return target::resolve(&job.target).map(same);
+        }
+        let (mut cluster, mut cluster_declarations) = (None, None);
+        if let Some(mut context) = dry_run_cluster(&job.target)? {
+            let declared = silent_dry_run(job, benchmark, &context, live)?;
+            if declared.has_passed {
+                // The warnings have been printed.
+                context.warnings.clear();
+                return Ok(same(context));
+            }
+            live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
+            (cluster, cluster_declarations) = (Some(context), Some(declared));
+        }
+        job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
+        Ok(Self {
+            plugin: target::resolve(&job.target)?,
+            cluster,
+            cluster_declarations,
+        })
+    }
+}
+
+/// Resolves the kinds of a load for its preview. A failure recurs when the load is sampled, and is reported then.
+pub(super) fn discover_kinds(specs: &[PreparedPhase], server: &Target, setup: &Setup) {
+    kind_discovery::connect(specs, server, setup.defined_kinds(), UnknownKind::Guess).ok();
+}
+
+/// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.
+fn add_grants(intents: &mut Intents, grants: &[Grant]) {
+    // The run's namespaces do not exist yet, so RBAC cannot be checked in them.
+    let grants = grants.iter().filter(|grant| !grant.is_run_scoped());
+    let requests: Vec<_> = grants.flat_map(Grant::requests).collect();
+    let has_wildcard = requests
+        .iter()
+        .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
+    let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
+    if !has_wildcard && !requests.is_empty() {
+        caveat.push_str(", so only the RBAC permissions for its grants were checked");
+        for request in &requests {
+            intents.add_permission(request);
+        }
+    }
+    intents.add_caveat(caveat);
+}

@@ -1,0 +1,239 @@
+//! The benchmark's part of each stage of a run.
+
+use std::{cell::OnceCell, rc::Rc, sync::Arc, time::Duration};
+
+use kperf_cluster::{access::load_objects::LoadObjects, run_preview::Intents};
+use kperf_input::plugins::Plugins;
+use kperf_process::exit_code::{Exit, ExitError};
+use kperf_results::report_builder::{self, RunMetadata};
+use kperf_run::{
+    Measured, Measurement, Opening, Preflight, Run, StopReason, Workload,
+    cleanup::CleanupOutcome,
+    job::{Job, Mode},
+    output::live_progress::LiveView,
+    preview::DryRun,
+    target::RunTarget,
+};
+
+use super::{
+    Benchmark,
+    dry_run::{self, Declarations},
+    host_state::Host,
+    kperf_bench_output::CoreCounts,
+    plugin_execution::{self, PluginOutcome},
+    result_recorder::RunInfo,
+    retry_report,
+};
+use crate::load::required_grants;
+
+pub(super) struct BenchmarkWorkload {
+    pub(super) benchmark: Benchmark,
+    plugins: Plugins,
+    /// Receives the declarations of a plugin that passes its dry run.
+    pub(super) declarations: Rc<OnceCell<Declarations>>,
+}
+
+impl BenchmarkWorkload {
+    pub(super) fn new(benchmark: Benchmark, plugins: Plugins) -> Self {
+        Self {
+            benchmark,
+            plugins,
+            declarations: Rc::default(),
+        }
+    }
+}
+
+impl Preflight for BenchmarkWorkload {
+    fn dry_run(self, job: Job, live: &LiveView) -> Result<DryRun, ExitError> {
+        dry_run::run(job, self, live)
+    }
+
+    fn check(&mut self, job: &mut Job, target: &RunTarget) -> Result<(), ExitError> {
+        job.assign_run_id(target).map(drop)
+    }
+
+    fn writes(&self, job: &Job, target: &RunTarget, live: &LiveView) -> Result<Intents, ExitError> {
+        dry_run::writes(job, &self.benchmark, target, live)
+    }
+}
+
+impl Workload for BenchmarkWorkload {
+    type Measurement = BenchmarkMeasurement;
+
+    fn open(self, run: &Run, live: &LiveView) -> Result<Self::Measurement, ExitError> {
+        let host = Host::new(run, self.benchmark, self.plugins, live)?;
+        print_start(run, &host.benchmark, live);
+        Ok(BenchmarkMeasurement {
+            host: Arc::new(host),
+            declarations: self.declarations,
+            cores: None,
+            ended: None,
+        })
+    }
+}
+
+fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
+    let (id, name) = (&run.id, &benchmark.plugin.manifest().name);
+    live.print_message(&format!("run {id}: {name}"));
+    // A validation contacts no cluster.
+    if let Some(granted) = run
+        .granted
+        .as_ref()
+        .filter(|_| benchmark.mode != Mode::Validate)
+    {
+        let message = format!("run {id}: the plugin has these grants: {granted}");
+        match benchmark.plugin.is_trusted() {
+            true => tracing::debug!("{message}"),
+            false => live.print_message(&message),
+        }
+    }
+}
+
+pub(super) struct BenchmarkMeasurement {
+    host: Arc<Host>,
+    declarations: Rc<OnceCell<Declarations>>,
+    /// Only the kperf result reports them.
+    cores: Option<CoreCounts>,
+    /// How the plugin has ended, and when.
+    ended: Option<(PluginOutcome, Duration)>,
+}
+
+impl Measurement for BenchmarkMeasurement {
+    fn creates_objects(&self) -> bool {
+        !self.host.benchmark.is_dry_run()
+    }
+
+    fn apply_setup(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
+        self.host.start_setup(run, live)
+    }
+
+    fn prepare(&mut self, run: &Run, _: &LiveView) -> Result<(), ExitError> {
+        if self.host.benchmark.kperf.is_some() {
+            self.cores = Some(
+                run.runtime()?
+                    .block_on(CoreCounts::scrape(&run.target.server)),
+            );
+        }
+        Ok(())
+    }
+
+    fn measure(&mut self, run: &mut Run, live: &mut LiveView) -> Result<(), ExitError> {
+        let (host, runtime) = (&self.host, run.runtime()?);
+        if !host.is_setup_deferred() {
+            runtime.block_on(host.open_period(Opening::Now));
+        }
+        let outcome = runtime.block_on(plugin_execution::run_plugin(host, run));
+        host.stop_loads(runtime);
+        run.job.cleanup.keep |= host.keeps_objects();
+        if let Some(error) = host.setup_error.lock().take() {
+            return Err(error);
+        }
+        self.ended = Some((outcome, run.epoch.elapsed()));
+        if run.stop_reason() == Some(StopReason::Threshold) {
+            live.print_message("a threshold failed: aborting the run");
+        }
+        Ok(())
+    }
+
+    fn report(&mut self, run: &mut Run, live: &LiveView) -> Result<Option<Measured>, ExitError> {
+        let Some((outcome, elapsed)) = self.ended.take() else {
+            return Ok(None);
+        };
+        let (host, benchmark) = (&self.host, &self.host.benchmark);
+        host.report_unmeasured_work();
+        // A built-in plugin rejects these flags before it starts.
+        if !benchmark.plugin.is_trusted()
+            && !benchmark.is_dry_run()
+            && outcome.is_pass()
+            && !host.loads.has_started_any()
+        {
+            live.warn_all(&benchmark.warnings_without_load);
+            run.job
+                .input_warnings
+                .extend(&benchmark.warnings_without_load);
+        }
+        let (phases, mut results, run_info) = host.recorder.take(elapsed, outcome.report(host));
+        retry_report::report(&host.session.retries().by_class(), &mut results);
+        let missing_grants = host.session.gate().missing_grants();
+        // Built-in plugins declare their reads in namespaces that a dry run cannot create, and so does not own.
+        if !(benchmark.plugin.is_trusted() && benchmark.is_dry_run()) {
+            results
+                .findings
+                .extend(required_grants::simulator_access_finding(&missing_grants));
+        }
+        let facts = run_facts(run, host, &run_info);
+        let mut report = report_builder::build(&facts, &phases, results);
+        host.thresholds.planned.describe_metrics(&mut report);
+        run.add_threshold_data(&mut report, &phases);
+        run.add_target_to_runner_advice(&mut report);
+        let lacks_consent = !outcome.is_pass() && host.session.has_denied_foreign_change();
+        let mut exit = if outcome.is_invalid_config() || lacks_consent {
+            Exit::Usage
+        } else {
+            Exit::Success
+        };
+        if let Some((kperf, cores)) = benchmark.kperf.as_ref().zip(self.cores.take()) {
+            if !kperf.raw_data {
+                // Only the kperf result needs the raw exchanges, because it lists every error.
+                report.phases.iter_mut().for_each(|phase| phase.raw = None);
+            }
+            let writing = kperf.write(&facts, phases, &run_info, cores);
+            if let Err(error) = run.runtime()?.block_on(writing) {
+                live.print_message(&format!("cannot write the kperf result: {error:#}"));
+                run.exporters.add_failure("the kperf result");
+                exit = exit.combine(Exit::Output);
+            }
+        }
+        if benchmark.is_dry_run() && outcome.is_pass() {
+            self.declarations.get_or_init(|| host.take_declared());
+        } else if benchmark.is_dry_run() {
+            // A failed dry run prints only the reason for the failure.
+            run.job.summary_on_stderr = true;
+        }
+        Ok(Some(Measured {
+            exit,
+            missing_grants,
+            is_dry_run: benchmark.is_dry_run(),
+            ..report.into()
+        }))
+    }
+
+    fn load_objects(&self, run: &Run) -> LoadObjects {
+        let benchmark = &self.host.benchmark;
+        let mut objects = self.host.session.gate().load_objects().clone();
+        objects.is_deletion_requested |= run.job.deletes_load_objects;
+        objects.is_deletion_requested &=
+            !run.job.cleanup.keep && !benchmark.is_dry_run() && !run.target.in_process_server();
+        // Runners report their objects themselves, so the record lacks them. The loads of a third-party benchmark can
+        // create objects only in the run's namespaces.
+        if benchmark.runners.is_some() {
+            objects.may_create = true;
+            objects.has_runners = benchmark.plugin.is_trusted();
+        }
+        objects
+    }
+
+    fn delete_runners(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
+        run.clean_up_with(self.host.delete_groups(live))
+    }
+
+    fn delete_infrastructure(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
+        run.clean_up_with(self.host.delete_pools(live))
+    }
+}
+
+fn run_facts(run: &Run, host: &Host, run_info: &RunInfo) -> RunMetadata {
+    let plugins = [&*host.benchmark.plugin].into_iter();
+    let mut facts = run.facts(plugins, host.server_version.clone());
+    let settings = host.settings.to_facts(
+        &host.benchmark.config,
+        &host.benchmark.plugin.manifest().config_schema,
+        &run.id,
+    );
+    facts.environment.extend(settings);
+    run_info.add_to(&mut facts.environment);
+    if !run_info.description.is_empty() {
+        facts.description.clone_from(&run_info.description);
+    }
+    facts
+}
