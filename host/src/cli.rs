@@ -9,7 +9,7 @@
 use clap::{Parser, Subcommand};
 use kperf_input::{duration::parse_seconds_or_duration, units};
 use kperf_process::exit_code::{Exit, ExitError};
-use kperf_run::{earlier_reports, output::live_progress::LiveView, signals};
+use kperf_run::{Invocation, earlier_reports, output::live_progress::LiveView, signals};
 
 use self::help::CommandExt as _;
 pub use self::{
@@ -195,7 +195,7 @@ impl Command {
 }
 
 /// Initialises logging and runs the command.
-pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
+pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError> {
     if let Command::Bench(args) = &cli.command {
         cli.verbose = cli.verbose.saturating_add(args.verbosity());
         cli.plain |= args.is_plain();
@@ -208,13 +208,13 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         signals::start_listener();
     }
     let result = match cli.command {
-        Command::Check(args) => check::run(&args, live),
-        Command::Run(args) => run::run(&args, live),
-        Command::Search(args) => capacity_search::run(&args, live),
-        Command::Bench(args) => bench::run(&args, live),
-        Command::Runner { command } => kperf_runner_command::run(command, live),
+        Command::Check(args) => check::run(&args, invocation, live),
+        Command::Run(args) => run::run(&args, invocation, live),
+        Command::Search(args) => capacity_search::run(&args, invocation, live),
+        Command::Bench(args) => bench::run(&args, invocation, live),
+        Command::Runner { command } => kperf_runner_command::run(command, invocation, live),
         Command::Audit(args) => prometheus_audit::run(&args),
-        Command::RunnerGroup(args) => runner_group::run(args, &live),
+        Command::RunnerGroup(args) => runner_group::run(args, invocation, &live),
         Command::Cleanup(args) => cleanup::run(&args, &live),
         Command::Report(args) => report::run(&args),
         Command::Merge(args) => merge::run(&args, &live),
@@ -223,10 +223,10 @@ pub fn dispatch(mut cli: Cli) -> Result<Exit, ExitError> {
         Command::Net { command } => net::run(command, &live),
         Command::Data { command } => data_command::run(command, &live),
         Command::Vc { command } => virtual_cluster::run(command, &live),
-        Command::Warmup(args) => warmup::run(&args, &live),
+        Command::Warmup(args) => warmup::run(&args, invocation, &live),
         Command::New(args) => new_test::run(&args),
-        Command::Validate(args) => validate::run(&args, &live),
-        Command::Plugin { command } => plugin::run(&command),
+        Command::Validate(args) => validate::run(&args, invocation, &live),
+        Command::Plugin { command } => plugin::run(&command, invocation),
         Command::Sim(args) => sim::run(&args),
         Command::Completions(args) => completions_and_man::completions(&args),
         Command::Man(args) => completions_and_man::man(&args),

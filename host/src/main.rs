@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use kperf_host::cli::{dispatch, usage_errors};
 use kperf_input::plugins;
 use kperf_process::{open_file_limit, terminal};
-use kperf_run::server_warnings;
+use kperf_run::{Invocation, server_warnings};
 
 /// TLS allocates for every record. With 64 KiB bodies, mimalloc saves 5 to 10 % CPU (measured with `compare cost`).
 #[global_allocator]
@@ -17,7 +17,9 @@ fn main() -> ExitCode {
     }
     open_file_limit::raise_limit();
     plugins::installed::enable();
-    let result = usage_errors::parse(std::env::args_os()).map_or_else(Ok, dispatch);
+    let invocation = Invocation::default();
+    let result =
+        usage_errors::parse(std::env::args_os()).map_or_else(Ok, |cli| dispatch(cli, &invocation));
     server_warnings::print_unreported();
     let exit = match result {
         Ok(exit) => exit,

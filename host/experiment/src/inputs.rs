@@ -62,7 +62,7 @@ impl Inputs {
         // Commands may install plugins. A process fetches each reference only once.
         watched_plugins
             .retain(|name| experiment.programs.is_empty() && !plugins::is_reference(name));
-        for (flag, values) in experiment.invocation.given_flags() {
+        for (flag, values) in experiment.command_line.given_flags() {
             if flag != "set" && !IGNORED_FLAGS.split(' ').any(|ignored| ignored == flag) {
                 digests.insert(format!("--{flag}"), fingerprint(&values.join("\n")));
             }

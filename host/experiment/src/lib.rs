@@ -78,7 +78,7 @@ use self::{
 const DEFAULT_COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The command that starts an experiment. Flags have their long names, without dashes in front.
-pub trait Invocation {
+pub trait CommandLine {
     /// Returns the request of the command line, with other values for these flags.
     fn request(&self, flags: &[(&str, String)]) -> Result<RunRequest, ExitError>;
 
@@ -99,7 +99,7 @@ pub struct ExperimentRequest {
 }
 
 pub struct Experiment<'a> {
-    invocation: &'a dyn Invocation,
+    command_line: &'a dyn CommandLine,
     /// The request without the settings of a variant.
     base: &'a RunRequest,
     options: ExperimentRequest,
@@ -128,7 +128,7 @@ pub struct Experiment<'a> {
 impl<'a> Experiment<'a> {
     /// Returns `None` for an ordinary run.
     pub fn detect(
-        invocation: &'a dyn Invocation,
+        command_line: &'a dyn CommandLine,
         base: &'a RunRequest,
         options: ExperimentRequest,
     ) -> Result<Option<Self>, ExitError> {
@@ -153,7 +153,7 @@ impl<'a> Experiment<'a> {
                 "an experiment has one input file, and cannot run a suite; start one experiment for each file"
             );
         }
-        let given = invocation.given_flags();
+        let given = command_line.given_flags();
         variants::apply_flags(&mut spec, &options.spec, sets, &given).or_exit(Exit::Usage)?;
         let files = FileAccess::new(base.files.as_deref(), path);
         let commands = spec.before.iter().chain(&spec.after);
@@ -198,7 +198,7 @@ impl<'a> Experiment<'a> {
             factor_specs: spec.factors,
             repeat: spec.repeat.unwrap_or(default_repeat),
             command_timeout: spec.command_timeout.unwrap_or(DEFAULT_COMMAND_TIMEOUT),
-            invocation,
+            command_line,
             base,
             options,
             outline,

@@ -18,7 +18,7 @@ impl Experiment<'_> {
     pub(super) fn likely_mistakes(&self) -> Vec<Warning> {
         let (mut warnings, mut ignored) = (self.split_numbers(), Vec::new());
         // An unset shell variable leaves such a comma.
-        let flags = self.invocation.given_flags().remove("vary");
+        let flags = self.command_line.given_flags().remove("vary");
         for text in flags.iter().flatten().filter(|text| text.ends_with(',')) {
             let (name, _) = text.split_once('=').unwrap_or_default();
             ignored.push(Warning::Ignored(format!(

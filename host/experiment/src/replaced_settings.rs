@@ -35,7 +35,7 @@ impl Experiment<'_> {
             let flag = format!("--label {name}");
             record(Origin::flag(&flag), flag, value.clone());
         }
-        for (name, values) in self.invocation.given_flags() {
+        for (name, values) in self.command_line.given_flags() {
             let (flag, text) = (
                 format!("--{name}"),
                 values.last().cloned().unwrap_or_default(),

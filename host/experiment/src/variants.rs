@@ -430,7 +430,7 @@ impl Experiment<'_> {
 
     /// Returns the request for a run of the variant, without outputs. The target is detected anew.
     pub(super) fn request(&self, variant: &Variant) -> Result<RunRequest, ExitError> {
-        let mut request = self.invocation.request(&variant.flags)?;
+        let mut request = self.command_line.request(&variant.flags)?;
         request.is_in_experiment = true;
         request.outputs = OutputSelection::default();
         // The objects of one run would affect the next.

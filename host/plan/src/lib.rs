@@ -370,6 +370,7 @@ impl<'a> Resolver<'a> {
             outputs,
             summary_on_stderr: request.summary_on_stderr,
             ..Job::new(
+                request.invocation.clone(),
                 request.target()?,
                 access,
                 request.engine.clone(),

@@ -18,6 +18,7 @@ use kperf_monitoring::server_metrics::{ServerMetrics, prometheus::ClientConfig};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::{FailureLimit, ThresholdSpec};
 use kperf_run::{
+    Invocation,
     cleanup::CleanupOptions,
     consent::Consent,
     job::Mode,
@@ -34,6 +35,7 @@ use super::{CheckOptions, SearchOptions, Warning};
 /// Most fields hold the flag of the same name, and end up in the [`Job`](kperf_run::job::Job).
 #[derive(Clone)]
 pub struct RunRequest {
+    pub invocation: Invocation,
     pub input: Input,
     pub parameters: Parameters,
     pub mode: Mode,

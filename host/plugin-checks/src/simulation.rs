@@ -12,7 +12,7 @@ use kperf_input::{
 use kperf_monitoring::server_metrics::ServerMetrics;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_run::{
-    FinishedRun,
+    FinishedRun, Invocation,
     cleanup::CleanupOptions,
     driver,
     job::{Job, Mode},
@@ -55,6 +55,7 @@ thresholds:
 
 /// The settings of a test run. Each run starts its own simulator.
 pub struct Simulation {
+    pub invocation: Invocation,
     pub simulator: SimConfig,
     /// The objects to create before the plugin runs.
     pub setup: Vec<SetupEntry>,
@@ -133,7 +134,13 @@ impl Simulation {
         };
         let job = Job {
             setup,
-            ..Job::new(target, access, self.engine.clone(), Some(SEED))
+            ..Job::new(
+                self.invocation.clone(),
+                target,
+                access,
+                self.engine.clone(),
+                Some(SEED),
+            )
         };
         let benchmark = Benchmark::new(Arc::clone(plugin), config.clone(), files);
         benchmark::run(self.bound(job), benchmark, plugins, LiveView::silent())
@@ -141,8 +148,15 @@ impl Simulation {
 
     fn prepare(&self, profile: &Profile, plugins: &mut Plugins) -> Result<PreparedLoad, ExitError> {
         let (engine, live) = (self.engine.clone(), LiveView::silent());
-        let (job, phases) =
-            job_from_profile(profile, engine, Some(SEED), self.target(), plugins, &live)?;
+        let (job, phases) = job_from_profile(
+            &self.invocation,
+            profile,
+            engine,
+            Some(SEED),
+            self.target(),
+            plugins,
+            &live,
+        )?;
         let job = self.bound(job);
         Ok(PreparedLoad { job, phases })
     }

@@ -18,7 +18,7 @@ use kperf_process::exit_code::ExitError;
 use kperf_results::threshold::{FailureLimit, ThresholdSpec};
 
 use super::{
-    InputWarnings,
+    InputWarnings, Invocation,
     cleanup::CleanupOptions,
     consent::Consent,
     run_id,
@@ -39,6 +39,7 @@ pub enum Mode {
 
 /// The settings that all kinds of run have in common.
 pub struct Job {
+    pub invocation: Invocation,
     /// `None` selects the ID of the set-up, or else a new ID.
     pub id: Option<String>,
     /// When the server's clock reaches the time in the ID. The preview runs in the meantime.
@@ -122,12 +123,14 @@ impl Job {
     /// Creates a job without outputs, thresholds, server metrics or Prometheus queries.
     #[must_use]
     pub fn new(
+        invocation: Invocation,
         target: TargetChoice,
         access: Access,
         load: EngineConfig,
         seed: Option<u64>,
     ) -> Self {
         Self {
+            invocation,
             id: None,
             earliest_start: None,
             description: String::new(),

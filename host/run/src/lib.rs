@@ -13,6 +13,7 @@ pub mod driver;
 pub mod earlier_reports;
 mod input_warnings;
 mod interim_summary;
+mod invocation;
 pub mod job;
 pub mod leftovers;
 mod live_thresholds;
@@ -36,6 +37,7 @@ mod workload;
 pub use self::{
     conclusion::{FinishedRun, conclude, conclude_and_export, export, print_and_export},
     input_warnings::InputWarnings,
+    invocation::Invocation,
     live_thresholds::{LiveThresholds, LoadFeed},
     observation::{Observation, count_work},
     period::{Opening, Period},

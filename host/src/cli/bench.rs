@@ -23,7 +23,7 @@ use kperf_plan::{Input, Mode, Resolver, RunRequest, Warning, Workload};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::FailureLimit;
 use kperf_run::{
-    earlier_reports,
+    Invocation, earlier_reports,
     output::{
         live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
         sink::Destination,
@@ -42,7 +42,7 @@ use crate::cli::{
     run_flags::{AllowArgs, CommonArgs},
 };
 
-pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &BenchArgs, invocation: &Invocation, live: LiveView) -> Result<Exit, ExitError> {
     signals::defer_exit();
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
@@ -72,7 +72,7 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     let mut flags = BenchFlags::from_arg_matches(&matches).or_exit(Exit::Usage)?;
     flags.common.target.treat_empty_kubeconfig_as_in_cluster();
     let overrides = schema_flags::to_overrides(&manifest.config_schema, &matches);
-    let request = to_request(name, &flags, &overrides, &warnings)?;
+    let request = to_request(invocation, name, &flags, &overrides, &warnings)?;
     if let Some(path) = &flags.result {
         protect_inputs_from("--result", path, &request.protected_files())?;
     }
@@ -83,7 +83,7 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
     let command_line = CommandLine {
         args: &flags,
         target: |flags| &flags.common.target,
-        to_request: &|flags| to_request(name, flags, &overrides, &warnings),
+        to_request: &|flags| to_request(invocation, name, flags, &overrides, &warnings),
         matches: Some((&command, &matches)),
     };
     match Experiment::detect(&command_line, &request, flags.experiment.to_request())? {
@@ -96,6 +96,7 @@ pub fn run(args: &BenchArgs, live: LiveView) -> Result<Exit, ExitError> {
 }
 
 fn to_request(
+    invocation: &Invocation,
     name: &str,
     flags: &BenchFlags,
     overrides: &[Override],
@@ -106,6 +107,7 @@ fn to_request(
         config: flags.config.clone(),
     };
     let mut request = flags.common.to_request(
+        invocation,
         input,
         &LoadArgs::default(),
         &EngineArgs::defaults(flags.seed)?,

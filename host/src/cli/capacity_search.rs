@@ -6,7 +6,7 @@ use clap::{Arg, Args};
 use kperf_input::units::{parse_percent, parse_rate};
 use kperf_plan::{RunRequest, SearchOptions};
 use kperf_process::exit_code::{Exit, ExitError};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 
 use super::{
     experiment_flags::{CommandLine, ExperimentArgs},
@@ -16,24 +16,24 @@ use super::{
 
 const DEFAULT_FROM: f64 = 100.0;
 
-pub fn run(args: &SearchArgs, live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &SearchArgs, invocation: &Invocation, live: LiveView) -> Result<Exit, ExitError> {
     let command_line = CommandLine {
         args,
         target: |args| &args.run.common.target,
-        to_request: &to_request,
+        to_request: &|args| to_request(args, invocation),
         matches: None,
     };
     command_line.run(&args.experiment, live)
 }
 
-fn to_request(args: &SearchArgs) -> Result<RunRequest, ExitError> {
+fn to_request(args: &SearchArgs, invocation: &Invocation) -> Result<RunRequest, ExitError> {
     let input = misplaced_arguments::to_input(
         "search",
         args.file.as_slice(),
         args.plugin.clone(),
         args.config.clone(),
     )?;
-    let mut request = args.run.to_request(input)?;
+    let mut request = args.run.to_request(invocation, input)?;
     args.allow.add_to(&mut request);
     // Clap ignores `requires = "plugin"` if FILE is present, because FILE conflicts with --plugin.
     if args.config.is_some() {

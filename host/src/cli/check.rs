@@ -6,7 +6,7 @@ use clap::Args;
 use kperf_input::units::parse_factor;
 use kperf_plan::{CheckOptions, Input, RunRequest};
 use kperf_process::exit_code::{Exit, ExitError, bail_usage};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 
 use super::{
     EngineArgs, TargetArgs,
@@ -77,7 +77,7 @@ fn parse_scale(text: &str) -> Result<f64, &'static str> {
         .ok_or("expected a number between 0.1 and 1000")
 }
 
-pub fn run(args: &CheckArgs, live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &CheckArgs, invocation: &Invocation, live: LiveView) -> Result<Exit, ExitError> {
     if let Some(file) = args.files.first() {
         let file = kperf_text::shell_quote(file.to_string_lossy());
         bail_usage!(
@@ -87,13 +87,13 @@ pub fn run(args: &CheckArgs, live: LiveView) -> Result<Exit, ExitError> {
     let command_line = CommandLine {
         args,
         target: |args| &args.target,
-        to_request: &to_request,
+        to_request: &|args| to_request(args, invocation),
         matches: None,
     };
     command_line.run(&args.experiment, live)
 }
 
-fn to_request(args: &CheckArgs) -> Result<RunRequest, ExitError> {
+fn to_request(args: &CheckArgs, invocation: &Invocation) -> Result<RunRequest, ExitError> {
     let args = args.clone();
     let common = CommonArgs {
         target: args.target,
@@ -109,7 +109,7 @@ fn to_request(args: &CheckArgs) -> Result<RunRequest, ExitError> {
         scale: args.scale,
         duration: args.duration,
     });
-    let mut request = common.to_request(input, &defaults()?, &args.engine)?;
+    let mut request = common.to_request(invocation, input, &defaults()?, &args.engine)?;
     request.namespace = args.namespace;
     request.given_flags = args.given.0;
     request.parameters.is_lenient = args.lenient;

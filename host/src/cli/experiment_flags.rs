@@ -7,7 +7,7 @@ use clap::{
     Arg, ArgAction, ArgMatches, Args, Command, CommandFactory as _, Id, builder::Resettable,
     parser::ValueSource, value_parser,
 };
-use kperf_experiment::{Experiment, ExperimentRequest, Invocation};
+use kperf_experiment::{Experiment, ExperimentRequest};
 use kperf_input::{
     common_keys::experiment::{CommandSpec, ExperimentSpec, FactorSpec, Level, MAX_RUNS},
     overrides::Override,
@@ -176,7 +176,7 @@ pub(super) fn track_request(request: &RunRequest) {
     }
 }
 
-impl<A: Args + Clone> Invocation for CommandLine<'_, A> {
+impl<A: Args + Clone> kperf_experiment::CommandLine for CommandLine<'_, A> {
     fn request(&self, flags: &[(&str, String)]) -> Result<RunRequest, ExitError> {
         let mut args = self.args.clone();
         for (flag, value) in flags {

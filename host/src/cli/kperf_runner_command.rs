@@ -9,7 +9,7 @@ use kperf_pods::StoreLocation;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::threshold::FailureLimit;
 use kperf_run::{
-    earlier_reports,
+    Invocation, earlier_reports,
     output::{
         live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
         sink::Destination,
@@ -27,10 +27,14 @@ use crate::cli::{
     server_metrics_flags::ServerArgs,
 };
 
-pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    command: RunnerCommand,
+    invocation: &Invocation,
+    live: LiveView,
+) -> Result<Exit, ExitError> {
     let mut args = match command {
         RunnerCommand::Run(args) => *args,
-        RunnerCommand::Pod(args) => return run_pod(*args, live),
+        RunnerCommand::Pod(args) => return run_pod(*args, invocation, live),
     };
     if args.result.is_some() {
         signals::defer_exit();
@@ -44,7 +48,12 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
         grants: args.grants,
         ..defaults()?
     };
-    let mut request = common.to_request(Input::Profile(args.config), &args.load, &args.engine)?;
+    let mut request = common.to_request(
+        invocation,
+        Input::Profile(args.config),
+        &args.load,
+        &args.engine,
+    )?;
     request.failure_limit = FailureLimit::Off;
     request.is_kperf_command = true;
     request.parameters.is_lenient = args.lenient;
@@ -78,9 +87,14 @@ pub fn run(command: RunnerCommand, live: LiveView) -> Result<Exit, ExitError> {
     Ok(plan.run(live)?.exit)
 }
 
-fn run_pod(args: RunnerPodArgs, live: LiveView) -> Result<Exit, ExitError> {
+fn run_pod(
+    args: RunnerPodArgs,
+    invocation: &Invocation,
+    live: LiveView,
+) -> Result<Exit, ExitError> {
     let load = args.engine.to_engine_config(None)?;
     let runner = runner_process::RunnerConfig {
+        invocation: invocation.clone(),
         bundle_dir: args.from,
         work_dir: args.work,
         store: args.store,

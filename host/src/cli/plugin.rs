@@ -16,14 +16,15 @@ use kperf_process::{
     exit_code::{Exit, ExitError},
     terminal,
 };
+use kperf_run::Invocation;
 use serde_json::Value;
 
-pub fn run(command: &PluginCommand) -> Result<Exit, ExitError> {
+pub fn run(command: &PluginCommand, invocation: &Invocation) -> Result<Exit, ExitError> {
     match command {
         PluginCommand::List(args) => list::run(args),
         PluginCommand::Search(args) => search::run(args),
         PluginCommand::Inspect(args) => inspect::run(args),
-        PluginCommand::Test(args) => test_command::run(args),
+        PluginCommand::Test(args) => test_command::run(args, invocation),
         PluginCommand::New(args) => new_project::run(args),
         PluginCommand::UpdateSdk(args) => update_sdk::run(args),
         PluginCommand::Component(args) => componentize::run(args),

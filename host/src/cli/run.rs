@@ -7,7 +7,7 @@ use kperf_formats::status_pattern::StatusPattern;
 use kperf_input::{overrides::Override, settings::Origin, units::parse_factor};
 use kperf_plan::{Input, RunRequest};
 use kperf_process::exit_code::{Exit, ExitError};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 use serde_json::Value;
 
 use super::{
@@ -17,23 +17,23 @@ use super::{
     user_selection_flags::{UserSelectionArgs, parse_user_factor},
 };
 
-pub fn run(args: &RunArgs, live: LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &RunArgs, invocation: &Invocation, live: LiveView) -> Result<Exit, ExitError> {
     let command_line = CommandLine {
         args,
         target: |args| &args.run.common.target,
-        to_request: &to_request,
+        to_request: &|args| to_request(args, invocation),
         matches: None,
     };
     command_line.run(&args.experiment, live)
 }
 
-fn to_request(args: &RunArgs) -> Result<RunRequest, ExitError> {
+fn to_request(args: &RunArgs, invocation: &Invocation) -> Result<RunRequest, ExitError> {
     let args = args.clone();
     let input = match args.profile {
         Some(path) => Input::Profile(path),
         None => misplaced_arguments::to_input("run", &args.inputs, args.plugin, args.config)?,
     };
-    let mut request = args.run.to_request(input)?;
+    let mut request = args.run.to_request(invocation, input)?;
     args.allow.add_to(&mut request);
     let speed = args
         .speed

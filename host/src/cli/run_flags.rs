@@ -7,6 +7,7 @@ use kperf_input::{common_keys::Components, overrides::Parameters};
 use kperf_plan::{Input, LoadOptions, Mode, RunRequest, TargetRequest};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::FailureLimit;
+use kperf_run::Invocation;
 use kperf_workloads::benchmark::PoolPlacement;
 
 use super::{
@@ -59,6 +60,7 @@ pub struct CommonArgs {
 impl CommonArgs {
     pub(super) fn to_request(
         &self,
+        invocation: &Invocation,
         input: Input,
         load: &LoadArgs,
         engine_flags: &EngineArgs,
@@ -66,6 +68,7 @@ impl CommonArgs {
         let mut engine = engine_flags.to_engine_config(load.user_agent.as_deref())?;
         engine.raw = self.output.raw_data;
         Ok(RunRequest {
+            invocation: invocation.clone(),
             input,
             parameters: Parameters {
                 observe_variables: Components::declared_variables(&self.server.observe),
@@ -153,8 +156,14 @@ pub struct LoadRunArgs {
 }
 
 impl LoadRunArgs {
-    pub(super) fn to_request(&self, input: Input) -> Result<RunRequest, ExitError> {
-        let mut request = self.common.to_request(input, &self.load, &self.engine)?;
+    pub(super) fn to_request(
+        &self,
+        invocation: &Invocation,
+        input: Input,
+    ) -> Result<RunRequest, ExitError> {
+        let mut request = self
+            .common
+            .to_request(invocation, input, &self.load, &self.engine)?;
         if self.runners > Some(1) && request.placement.is_none() {
             bail_usage!("--runners requires --local or --runner-image");
         }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use kperf_input::plugins::shorthands;
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
-use kperf_run::{output::live_progress::LiveView, target::ClusterConnection};
+use kperf_run::{Invocation, output::live_progress::LiveView, target::ClusterConnection};
 use kperf_workloads::runner_group::{MAX_LOCAL_RUNNERS, connect, delete_groups};
 
 use super::runner_resource_flags::RunnerResourceArgs;
@@ -23,7 +23,11 @@ use crate::cli::{
 mod run;
 mod status;
 
-pub fn run(args: RunnerGroupArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    args: RunnerGroupArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let mut command = args.command;
     let target = match &mut command {
         RunnerGroupCommand::Run(args) => &mut args.place.target,
@@ -34,9 +38,9 @@ pub fn run(args: RunnerGroupArgs, live: &LiveView) -> Result<Exit, ExitError> {
     target.set_default_kubeconfig(args.kubeconfig);
     target.treat_empty_kubeconfig_as_in_cluster();
     match command {
-        RunnerGroupCommand::Run(args) => run::run(*args, live),
+        RunnerGroupCommand::Run(args) => run::run(*args, invocation, live),
         RunnerGroupCommand::Status(args) => status::run(&args),
-        RunnerGroupCommand::Result(args) => run::result(*args, live),
+        RunnerGroupCommand::Result(args) => run::result(*args, invocation, live),
         RunnerGroupCommand::Delete(args) => delete_groups(
             &args.place.connect()?,
             &args.place.namespace,

@@ -10,7 +10,7 @@ use kperf_plan::{
     validation::{FileResult, validate},
 };
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 
 use super::{
     common_flags::ParameterArgs,
@@ -19,7 +19,11 @@ use super::{
     run_flags::{LoadRunArgs, defaults},
 };
 
-pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    args: &ValidateArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     if args.show && args.output == Format::Json {
         bail_usage!("--show and --output json both write to standard output; use only one of them");
     }
@@ -27,7 +31,7 @@ pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let mut exit = Ok(Exit::Success);
     for file in &args.files {
         let mut result = FileResult::new(file);
-        let outcome = validate_file(file, args, &mut result, live);
+        let outcome = validate_file(file, args, invocation, &mut result, live);
         results.push(result.finish(&outcome));
         match outcome {
             Ok(description) => {
@@ -50,6 +54,7 @@ pub fn run(args: &ValidateArgs, live: &LiveView) -> Result<Exit, ExitError> {
 fn validate_file(
     file: &Path,
     args: &ValidateArgs,
+    invocation: &Invocation,
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
@@ -60,7 +65,9 @@ fn validate_file(
             paths: vec![file.to_owned()],
             plugin: None,
         };
-        let mut request = flags.common.to_request(input, &flags.load, &flags.engine)?;
+        let mut request = flags
+            .common
+            .to_request(invocation, input, &flags.load, &flags.engine)?;
         request.mode = Mode::Validate;
         request.parameters.is_lenient = args.lenient;
         request.summary_on_stderr = args.output == Format::Json;

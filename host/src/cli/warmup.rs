@@ -19,7 +19,7 @@ use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
 };
 use kperf_run::{
-    FinishedRun,
+    FinishedRun, Invocation,
     output::live_progress::LiveView,
     target::{self, RunTarget},
 };
@@ -38,7 +38,7 @@ use crate::cli::{
     table::{self, ListFormat},
 };
 
-pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &WarmupArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
     let start = Instant::now();
     let runners = args.runners_at.placement(&args.target)?;
     // Keeps a simulator alive from the first scrape to the last.
@@ -58,7 +58,7 @@ pub fn run(args: &WarmupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         run: None,
     };
     if !result.ready {
-        let finished = args.run_benchmark(&target, runners, live)?;
+        let finished = args.run_benchmark(&target, runners, invocation, live)?;
         result.after = scrape();
         result.ready = args.is_ready(&result.after);
         result.run = Some(finished);
@@ -173,14 +173,19 @@ impl WarmupArgs {
         &self,
         target: &LocalTarget,
         runners: Option<Placement>,
+        invocation: &Invocation,
         live: &LiveView,
     ) -> Result<FinishedRun, ExitError> {
         let input = Input::Plugin {
             name: shorthands::WARMUP.to_owned(),
             config: None,
         };
-        let mut request =
-            defaults::<CommonArgs>()?.to_request(input, &LoadArgs::default(), &self.engine)?;
+        let mut request = defaults::<CommonArgs>()?.to_request(
+            invocation,
+            input,
+            &LoadArgs::default(),
+            &self.engine,
+        )?;
         let settings = [
             ("rate", json!(self.rate)),
             ("total", json!(self.total)),

@@ -21,7 +21,7 @@ use kperf_process::{
     shutdown, terminal,
 };
 use kperf_results::overall_result::{self, ConclusionInputs};
-use kperf_run::{output::run_exporters::Exporters, run_id};
+use kperf_run::{Invocation, output::run_exporters::Exporters, run_id};
 use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
 
@@ -31,8 +31,8 @@ use crate::cli::{
     sim,
 };
 
-pub(super) fn run(args: &TestArgs) -> Result<Exit, ExitError> {
-    let simulation = args.to_simulation()?;
+pub(super) fn run(args: &TestArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let simulation = args.to_simulation(invocation)?;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let mut checks = Checks::default();
@@ -122,7 +122,7 @@ pub struct TestArgs {
 }
 
 impl TestArgs {
-    fn to_simulation(&self) -> Result<Simulation, ExitError> {
+    fn to_simulation(&self, invocation: &Invocation) -> Result<Simulation, ExitError> {
         let objects = ("--sim", self.sim.as_deref().unwrap_or_default());
         let faults = (
             "--sim-faults",
@@ -133,6 +133,7 @@ impl TestArgs {
             setup.extend(read_setup(path)?);
         }
         let simulation = Simulation {
+            invocation: invocation.clone(),
             simulator: sim::parse_config(objects, faults).or_exit(Exit::Usage)?,
             setup,
             engine: EngineArgs::defaults(None)?.to_engine_config(None)?,

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use kperf_plan::{GroupRequest, Input, Mode};
 use kperf_process::exit_code::{Exit, ExitError, bail_usage};
 use kperf_results::threshold::FailureLimit;
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 use kperf_workloads::runner_group::{GroupOptions, Launcher, Placement, Site, Supervision};
 
 use super::{ResultArgs, RunArgs, with_flat_kperf_json};
@@ -16,7 +16,11 @@ use crate::cli::{
     run_flags::{CommonArgs, defaults},
 };
 
-pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub(super) fn run(
+    args: RunArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let waits = args.wait || args.local.is_some();
     if args.server.scrape_schedule()?.is_explicit() && !waits {
         bail_usage!(
@@ -71,33 +75,46 @@ pub(super) fn run(args: RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
         grants: args.grants,
         ..defaults()?
     };
-    let mut request = to_request(&common, args.seed)?;
+    let mut request = to_request(&common, invocation, args.seed)?;
     request.run.given_flags = args.given.0;
     request.run.parameters.is_lenient = args.lenient;
     request.run.placement = local.map(Placement::Local);
     request.launch(&uris, &options, launcher, live)
 }
 
-pub(super) fn result(args: ResultArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub(super) fn result(
+    args: ResultArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let common = CommonArgs {
         target: args.place.target,
         output: with_flat_kperf_json(args.output),
         timeout: Some(args.timeout),
         ..defaults()?
     };
-    let mut request = to_request(&common, None)?;
+    let mut request = to_request(&common, invocation, None)?;
     if !args.wait {
         request.run.timeout = Some(Duration::ZERO);
     }
     request.report(&args.place.namespace, &args.groups, live)
 }
 
-fn to_request(common: &CommonArgs, seed: Option<u64>) -> Result<GroupRequest, ExitError> {
+fn to_request(
+    common: &CommonArgs,
+    invocation: &Invocation,
+    seed: Option<u64>,
+) -> Result<GroupRequest, ExitError> {
     let input = Input::Files {
         paths: Vec::new(),
         plugin: None,
     };
-    let mut run = common.to_request(input, &LoadArgs::default(), &EngineArgs::defaults(seed)?)?;
+    let mut run = common.to_request(
+        invocation,
+        input,
+        &LoadArgs::default(),
+        &EngineArgs::defaults(seed)?,
+    )?;
     run.failure_limit = FailureLimit::Off;
     run.is_kperf_command = true;
     run.timeout = run.timeout.filter(|timeout| !timeout.is_zero());

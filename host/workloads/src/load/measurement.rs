@@ -25,7 +25,7 @@ use kperf_process::{
 };
 use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
 use kperf_run::{
-    LoadFeed, Measured, Measurement, Opening, Period, Preflight, Run, Workload,
+    Invocation, LoadFeed, Measured, Measurement, Opening, Period, Preflight, Run, Workload,
     job::Job,
     output::{live_progress::LiveView, run_exporters::IntervalSender},
     preview::DryRun,
@@ -74,6 +74,7 @@ pub struct GroupMember<'a> {
 /// Builds the job for a profile: applies defaults, loads plugins and validates their configurations. The caller adds
 /// the settings that a profile does not have: outputs, labels, server metrics and Prometheus.
 pub fn job_from_profile(
+    invocation: &Invocation,
     profile: &Profile,
     mut config: EngineConfig,
     seed: Option<u64>,
@@ -97,7 +98,7 @@ pub fn job_from_profile(
         setup,
         deletes_load_objects: profile.cleanup == Some(true),
         thresholds: profile.common.thresholds.clone(),
-        ..Job::new(target, access, config, seed)
+        ..Job::new(invocation.clone(), target, access, config, seed)
     };
     Ok((job, phases))
 }

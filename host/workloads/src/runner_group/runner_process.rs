@@ -34,6 +34,7 @@ use kperf_process::{
 use kperf_report::Finding;
 use kperf_results::{merge::GROUP_KEY, names::code, threshold::ThresholdSpec};
 use kperf_run::{
+    Invocation,
     consent::Consent,
     driver,
     job::{Job, Mode},
@@ -55,8 +56,9 @@ const REPORT_FILE: &str = "report.json";
 /// Interval for checking that the parent process still exists.
 const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct RunnerConfig {
+    pub invocation: Invocation,
     /// The directory with the plan, the profile and the components of the group.
     pub bundle_dir: PathBuf,
     /// The runner's working directory.
@@ -294,7 +296,15 @@ fn build_job(
     reduce_to_share(&mut profile, plan, runner.index);
     let seed = Some(plan.runner_seed(runner.index));
     let target = runner.target.clone();
-    let (mut job, mut phases) = job_from_profile(&profile, load, seed, target, &mut plugins, live)?;
+    let (mut job, mut phases) = job_from_profile(
+        &runner.invocation,
+        &profile,
+        load,
+        seed,
+        target,
+        &mut plugins,
+        live,
+    )?;
     interleave(&mut phases, plan, runner.index);
     for entry in phases.iter_mut().flat_map(|phase| &mut phase.generators) {
         entry.runner = Some((runner.index, plan.count));

@@ -117,7 +117,13 @@ pub(super) fn silent_dry_run(
     let job = Job {
         labels: job.labels.clone(),
         setup: job.setup.clone(),
-        ..Job::new(job.target.clone(), access, load, job.seed)
+        ..Job::new(
+            job.invocation.clone(),
+            job.target.clone(),
+            access,
+            load,
+            job.seed,
+        )
     };
     let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
     let dry_run_benchmark = Benchmark {
