@@ -201,8 +201,7 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
         cli.plain |= args.is_plain();
     }
     logging::init(cli.verbose, cli.plain);
-    kperf_process::terminal::summary::init(cli.verbose > 0, cli.plain);
-    kperf_process::terminal::slow_step::init(cli.plain);
+    kperf_process::terminal::init(cli.verbose > 0, cli.plain);
     let live = LiveView::new(cli.plain);
     if cli.command.may_run_test() {
         signals::start_listener();

@@ -31,10 +31,11 @@ use std::{
 use anyhow::Context as _;
 use kperf_engine::request::redaction::redact_output;
 use kperf_report::Severity;
-use kperf_results::terminal_summary::quote_keywords;
+use kperf_results::terminal_summary::{Style, quote_keywords};
 use kperf_text as text;
 use nix::libc;
 
+use self::state::TERMINAL;
 use crate::exit_code::{Exit, ExitError, OrExit as _};
 
 pub mod did_you_mean;
@@ -42,7 +43,14 @@ pub mod full_screen;
 pub mod line_filter;
 pub mod recorded_warnings;
 pub mod slow_step;
+mod state;
 pub mod summary;
+
+/// Applies the global flags to all summaries and spinners.
+pub fn init(verbose: bool, plain: bool) {
+    let colour = allows_colours(plain);
+    TERMINAL.lock().style = Style { verbose, colour };
+}
 
 /// Returns whether standard error may show progress bars and colours. `plain` and `NO_COLOR` disable them.
 pub fn has_colours(plain: bool) -> bool {
@@ -67,7 +75,10 @@ pub fn print_message(text: impl fmt::Display) {
 
 /// Prints a warning on standard error, unless it was printed before.
 pub fn warn(text: impl fmt::Display) {
-    warn_with(text, |line| print_message(line));
+    // The line filter never omits a warning.
+    warn_with(text, |line| {
+        write((format_message(line) + "\n").as_bytes()).ok();
+    });
 }
 
 /// Like [`warn`], with another way to print the line.
@@ -75,7 +86,7 @@ pub fn warn_with(text: impl fmt::Display, print: impl FnOnce(&str)) {
     let text = text.to_string();
     recorded_warnings::add(&text);
     if register_warning(&text) {
-        line_filter::bypass(|| print(&format!("{}: {text}", Severity::Warning)));
+        print(&format!("{}: {text}", Severity::Warning));
     }
 }
 

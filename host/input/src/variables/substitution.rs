@@ -6,7 +6,7 @@ use kperf_variables::{Variables, referenced_value};
 use serde_json::{Map, Value};
 
 use super::Format;
-use crate::{common_keys::experiment, request_config};
+use crate::{common_keys::experiment, request_config::ConfigLocation};
 
 /// How much larger a file may become by substitution.
 const MAX_GROWTH_BYTES: usize = 32 << 20;
@@ -116,9 +116,9 @@ fn keep_text_of_levels(levels: &Value, results: &mut [Value], values: &Map<Strin
 /// The generator of `request` and `steps` has variables of its own.
 fn substitute_request(entry: &Value, result: &mut Value, variables: &Variables) {
     // The name of the plugin may have been a variable.
-    let parts = match request_config::config_key(result) {
-        None => Some((entry, result)),
-        Some(key) => zip_key(entry, result, key),
+    let parts = match ConfigLocation::from_entry(result) {
+        ConfigLocation::WholeEntry => Some((entry, result)),
+        ConfigLocation::Key(key) => zip_key(entry, result, key),
     };
     if let Some((config, result)) = parts.filter(|(config, _)| config.is_object()) {
         *result = variables.substitute_for_generator(config);

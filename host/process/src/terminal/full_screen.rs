@@ -2,9 +2,8 @@
 
 use std::{
     io::{self, Stderr, Write as _},
-    mem::ManuallyDrop,
+    mem::{self, ManuallyDrop},
     panic,
-    sync::Once,
     time::Duration,
 };
 
@@ -13,19 +12,19 @@ use nix::{
     sys::termios::{self, LocalFlags, SetArg, SpecialCharacterIndices, Termios},
     unistd,
 };
-use parking_lot::Mutex;
 use ratatui::{
     Frame, Terminal,
     crossterm::{cursor, execute, terminal},
     prelude::CrosstermBackend,
 };
 
-/// The original terminal settings, and the messages buffered until full-screen mode ends. `None` outside of that mode.
-static STATE: Mutex<Option<SavedState>> = Mutex::new(None);
+use super::state::TERMINAL;
+
 /// A panicking thread may hold the lock while the panic hook waits for it.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 
-struct SavedState {
+/// The original terminal settings, and the messages buffered until full-screen mode ends.
+pub(super) struct SavedState {
     settings: Termios,
     messages: String,
 }
@@ -40,7 +39,6 @@ pub struct FullScreen(
 impl FullScreen {
     /// Fails if there is no terminal, or if this process is not in its foreground.
     pub fn open() -> io::Result<Self> {
-        static HOOK: Once = Once::new();
         // The terminal would stop a background process that changes its settings.
         if unistd::tcgetpgrp(io::stderr())? != unistd::getpgrp() {
             return Err(io::Error::other("kperf-host is running in the background"));
@@ -54,14 +52,8 @@ impl FullScreen {
         modified.control_chars[SpecialCharacterIndices::VSUSP as usize] = libc::_POSIX_VDISABLE;
         termios::tcsetattr(io::stderr(), SetArg::TCSANOW, &modified)?;
         let messages = String::new();
-        *STATE.lock() = Some(SavedState { settings, messages });
-        HOOK.call_once(|| {
-            let previous_hook = panic::take_hook();
-            panic::set_hook(Box::new(move |panic| {
-                leave();
-                previous_hook(panic);
-            }));
-        });
+        TERMINAL.lock().full_screen = Some(SavedState { settings, messages });
+        leave_on_panic();
         let screen = Self(ManuallyDrop::new(screen));
         execute!(io::stderr(), terminal::EnterAlternateScreen, cursor::Hide)?;
         Ok(screen)
@@ -79,10 +71,22 @@ impl Drop for FullScreen {
     }
 }
 
+fn leave_on_panic() {
+    let has_hook = mem::replace(&mut TERMINAL.lock().has_panic_hook, true);
+    if has_hook {
+        return;
+    }
+    let previous_hook = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        leave();
+        previous_hook(panic);
+    }));
+}
+
 /// Restores the terminal and prints the buffered messages. Does nothing outside of full-screen mode.
 pub fn leave() {
-    let state = STATE.try_lock_for(LOCK_TIMEOUT);
-    let Some(state) = state.and_then(|mut state| state.take()) else {
+    let state = TERMINAL.try_lock_for(LOCK_TIMEOUT);
+    let Some(state) = state.and_then(|mut state| state.full_screen.take()) else {
         return;
     };
     execute!(io::stderr(), terminal::LeaveAlternateScreen, cursor::Show).ok();
@@ -92,8 +96,8 @@ pub fn leave() {
 
 /// Buffers lines until full-screen mode ends. Returns false outside of that mode, where the caller must print them.
 pub(super) fn try_buffer(lines: &str) -> bool {
-    let mut state = STATE.lock();
-    if let Some(state) = &mut *state {
+    let state = &mut TERMINAL.lock().full_screen;
+    if let Some(state) = state {
         state.messages.push_str(lines);
     }
     state.is_some()
@@ -101,7 +105,7 @@ pub(super) fn try_buffer(lines: &str) -> bool {
 
 /// The last `count` buffered lines.
 pub fn recent_lines(count: usize) -> Vec<String> {
-    let state = STATE.lock();
+    let state = &TERMINAL.lock().full_screen;
     let messages = state.as_ref().map_or("", |state| &state.messages);
     let mut last: Vec<String> = messages
         .lines()

@@ -1,18 +1,14 @@
 //! Shortens the output of similar dry runs to the lines that the first one did not print.
 
-use std::{cell::Cell, collections::BTreeSet, mem::take, sync::LazyLock};
+use std::{collections::BTreeSet, mem::take, sync::LazyLock};
 
-use parking_lot::Mutex;
 use regex::Regex;
 
-static ACTIVE: Mutex<Option<LineFilter>> = Mutex::new(None);
+use super::state::TERMINAL;
+
 #[expect(clippy::expect_used, reason = "the pattern is a constant")]
 static RUN_ID: LazyLock<Regex> =
     LazyLock::new(|| Regex::new("r[0-9a-f]{8}-[0-9a-f]{6}").expect("valid pattern"));
-
-thread_local! {
-    static IS_BYPASSED: Cell<bool> = const { Cell::new(false) };
-}
 
 #[derive(Default)]
 pub struct LineFilter {
@@ -24,25 +20,18 @@ pub struct LineFilter {
 impl LineFilter {
     /// The first call records the printed lines, and later calls omit them.
     pub fn apply<T>(&mut self, print: impl FnOnce() -> T) -> T {
-        *ACTIVE.lock() = Some(take(self));
+        TERMINAL.lock().line_filter = Some(take(self));
         let result = print();
-        *self = ACTIVE.lock().take().unwrap_or_default();
+        *self = TERMINAL.lock().line_filter.take().unwrap_or_default();
         self.has_recorded = true;
         result
     }
 }
 
-/// Keeps the text that `print` prints complete.
-pub(super) fn bypass(print: impl FnOnce()) {
-    IS_BYPASSED.set(true);
-    print();
-    IS_BYPASSED.set(false);
-}
-
 /// A remaining line keeps its headings, which are the less indented lines above it.
 pub(super) fn filter(text: String) -> String {
-    let mut active = ACTIVE.lock();
-    let Some(filter) = active.as_mut().filter(|_| !IS_BYPASSED.get()) else {
+    let mut terminal = TERMINAL.lock();
+    let Some(filter) = &mut terminal.line_filter else {
         return text;
     };
     let indent = |line: &str| line.len() - line.trim_start_matches(' ').len();
@@ -68,11 +57,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_bypassed_text_is_repeated() {
+    fn omits_lines_of_first_output() {
         let text = || "warning-events: 5 requests\n".to_owned();
         let mut line_filter = LineFilter::default();
         assert_eq!(line_filter.apply(|| filter(text())), text());
         assert_eq!(line_filter.apply(|| filter(text())), "");
-        line_filter.apply(|| bypass(|| assert_eq!(filter(text()), text())));
+        assert_eq!(filter(text()), text());
     }
 }

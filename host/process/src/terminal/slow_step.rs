@@ -3,7 +3,7 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicUsize, Ordering},
         mpsc::{self, Receiver, RecvTimeoutError, Sender},
     },
     thread::{self, JoinHandle},
@@ -12,18 +12,11 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressStyle};
 
-use super::{has_colours, print_message};
+use super::{print_message, summary};
 
 const DELAY: Duration = Duration::from_secs(1);
 const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
-
-static HAS_SPINNER: AtomicBool = AtomicBool::new(false);
-
-/// `plain` selects a line of text instead of the spinner.
-pub fn init(plain: bool) {
-    HAS_SPINNER.store(has_colours(plain), Ordering::Relaxed);
-}
 
 /// Shows that a step is in progress, until it is dropped: a spinner on a terminal, or else a line when its text changes.
 #[derive(Debug)]
@@ -51,7 +44,7 @@ impl SlowStep {
             return Self(None);
         }
         Self::after(DELAY, move |ended| {
-            if HAS_SPINNER.load(Ordering::Relaxed) {
+            if summary::style(true).colour {
                 spin(text, ended);
             } else {
                 print_changes(text, ended);

@@ -3,20 +3,16 @@
 //! A command may print several summaries, and its exit code may change after the last one, for example if an output
 //! cannot be written. The results are therefore collected, and [`finish`] prints one line when the process exits.
 
-use std::{
-    io::{self, IsTerminal as _},
-    sync::OnceLock,
-};
+use std::io::{self, IsTerminal as _};
 
 use kperf_report::Report;
 use kperf_results::terminal_summary::{ResultLine, Style, render_report};
 use parking_lot::Mutex;
 use run_result::RunResult;
 
-use super::{allows_colours, is_stderr_terminal, print_sanitised, report_failure};
+use super::{is_stderr_terminal, print_sanitised, report_failure, state::TERMINAL};
 use crate::exit_code::Exit;
 
-static STYLE: OnceLock<Style> = OnceLock::new();
 static PRINTED: Mutex<Printed> = Mutex::new(Printed::NOTHING);
 
 /// The summaries that have been printed.
@@ -33,12 +29,6 @@ impl Printed {
     };
 }
 
-/// Applies the global flags to all summaries.
-pub fn init(verbose: bool, plain: bool) {
-    let colour = allows_colours(plain);
-    STYLE.get_or_init(|| Style { verbose, colour });
-}
-
 /// Returns the style for a summary on standard error or standard output.
 pub fn style(on_stderr: bool) -> Style {
     let is_terminal = if on_stderr {
@@ -46,7 +36,7 @@ pub fn style(on_stderr: bool) -> Style {
     } else {
         io::stdout().is_terminal()
     };
-    let mut style = STYLE.get().copied().unwrap_or_default();
+    let mut style = TERMINAL.lock().style;
     style.colour &= is_terminal;
     style
 }

@@ -98,11 +98,7 @@ impl LiveView {
 
     /// Prints a message, above the progress bar if there is one.
     pub fn print_message(&self, text: &str) {
-        match self
-            .phases
-            .values()
-            .find_map(|progress| progress.bar.as_ref())
-        {
+        match self.bar() {
             Some(bar) => bar.print_message(text),
             None if self.is_silent => {}
             None => print_message(text),
@@ -111,9 +107,17 @@ impl LiveView {
 
     /// Prints a warning, above the progress bar if there is one.
     pub fn warn(&self, text: impl Display) {
-        if !self.is_silent {
-            kperf_process::terminal::warn_with(text, |line| self.print_message(line));
+        match self.bar() {
+            _ if self.is_silent => {}
+            Some(bar) => kperf_process::terminal::warn_with(text, |line| bar.print_message(line)),
+            None => kperf_process::terminal::warn(text),
         }
+    }
+
+    fn bar(&self) -> Option<&Bar> {
+        self.phases
+            .values()
+            .find_map(|progress| progress.bar.as_ref())
     }
 
     pub fn warn_all(&self, warnings: &[impl Display]) {

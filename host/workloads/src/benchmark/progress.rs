@@ -94,7 +94,11 @@ impl ProgressDisplay {
     }
 
     pub(super) fn warn(&self, text: &str) {
-        terminal::warn_with(text, |line| self.print_message(line.to_owned()));
+        if self.on_terminal {
+            terminal::warn_with(text, |line| self.print_message(line.to_owned()));
+        } else {
+            terminal::warn(text);
+        }
     }
 
     pub(super) fn print_message(&self, message: String) {
