@@ -1,4 +1,4 @@
-# The finding codes that the host reports. tests/sim/project/reference/metrics_and_findings/model.rs describes the keys.
+# The finding codes that the host reports. tests/library/tests/library/reference/metrics_and_findings/model.rs describes the keys.
 
 - title: Load generator
   by: [host]

@@ -1,4 +1,4 @@
-# The finding codes of the built-in benchmarks. tests/sim/project/reference/metrics_and_findings/model.rs describes the keys.
+# The finding codes of the built-in benchmarks. tests/library/tests/library/reference/metrics_and_findings/model.rs describes the keys.
 
 - title: Codes that benchmarks share
   by: [plugins]

@@ -1,4 +1,4 @@
-# The metrics of benchmarks and network tools. tests/sim/project/reference/metrics_and_findings/model.rs describes the keys.
+# The metrics of benchmarks and network tools. tests/library/tests/library/reference/metrics_and_findings/model.rs describes the keys.
 
 - title: Capacity search
   reported_in: "`search`"

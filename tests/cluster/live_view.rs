@@ -2,47 +2,13 @@
 
 use std::process::{Command, Stdio};
 
-use kperf_process::terminal::full_screen::FullScreen;
-use kperf_tests::{Kperf, eventually, kperf, repo_root, require_programs};
-
-/// `script` from util-linux runs a program in a pseudo-terminal and records its output.
-const SCRIPT_PROGRAM: &str = "script";
-
-const ENTER_ALTERNATE_SCREEN: &str = "\x1b[?1049h";
-const LEAVE_ALTERNATE_SCREEN: &str = "\x1b[?1049l";
-
-/// Runs a command in a terminal of the given size and returns the recorded output. Asserts that the terminal settings
-/// are restored.
-#[track_caller]
-fn run_in_terminal(
-    kperf: &Kperf,
-    (columns, rows): (u16, u16),
-    command: &Command,
-    exit_code: i32,
-) -> String {
-    let args: Vec<&str> = [command.get_program()]
-        .into_iter()
-        .chain(command.get_args())
-        .map(|arg| arg.to_str().unwrap())
-        .collect();
-    // A pseudo-terminal without a parent terminal has no size, so set one.
-    let commands = format!(
-        "stty rows {rows} cols {columns}; stty -g > before; {}; ended=$?; stty -g > after; exit $ended",
-        args.join(" ")
-    );
-    let envs = command.get_envs();
-    let output = Command::new(SCRIPT_PROGRAM)
-        .args(["--quiet", "--return", "--command", &commands, "transcript"])
-        .current_dir(kperf.path(""))
-        .env_remove("NO_COLOR")
-        .envs(envs.filter_map(|(name, value)| Some((name, value?))))
-        .output()
-        .unwrap();
-    assert_eq!(output.status.code(), Some(exit_code), "{output:?}");
-    let settings = |file| std::fs::read_to_string(kperf.path(file)).unwrap();
-    assert_eq!(settings("before"), settings("after"));
-    String::from_utf8_lossy(&std::fs::read(kperf.path("transcript")).unwrap()).into_owned()
-}
+use kperf_tests::{
+    eventually, kperf,
+    pseudo_terminal::{
+        ENTER_ALTERNATE_SCREEN, LEAVE_ALTERNATE_SCREEN, SCRIPT_PROGRAM, run_in_terminal,
+    },
+    repo_root, require_programs,
+};
 
 #[test]
 #[ignore = "needs script"]
@@ -98,30 +64,6 @@ fn summary_has_colours_unless_disabled() {
     assert!(transcript(&command(&[])).contains("\x1b[31mRESULT: FAIL\x1b[0m"));
     assert!(!transcript(&command(&["--plain"])).contains('\x1b'));
     assert!(!transcript(command(&[]).env("NO_COLOR", "1")).contains('\x1b'));
-}
-
-/// The test runs itself in a terminal, as the process that panics.
-#[test]
-#[ignore = "needs script"]
-fn panic_restores_terminal() {
-    const CHILD_VARIABLE: &str = "KPERF_TEST_CHILD";
-    if std::env::var_os(CHILD_VARIABLE).is_some() {
-        let _screen = FullScreen::open().unwrap();
-        panic!("deliberate test panic");
-    }
-    require_programs(&[SCRIPT_PROGRAM]);
-    let kperf = kperf!();
-    let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--ignored", "--exact", "--nocapture"]);
-    // Test names do not include the crate name.
-    let (_, module) = module_path!().split_once("::").unwrap();
-    command.arg(format!("{module}::panic_restores_terminal"));
-    command.env(CHILD_VARIABLE, "1");
-    let transcript = run_in_terminal(&kperf, (120, 40), &command, 101);
-    let (_, after) = transcript
-        .split_once(LEAVE_ALTERNATE_SCREEN)
-        .expect("the alternate screen is left");
-    assert!(after.contains("deliberate test panic"), "{after}");
 }
 
 #[test]

@@ -2,10 +2,8 @@
 
 mod audit_log_users;
 mod check_command;
-mod completions_and_man;
 mod data_command;
-pub(crate) mod help_pages;
-mod new_command;
+pub(crate) mod new_command;
 mod node_pools;
 mod suggested_commands;
 mod target_flags;

@@ -17,7 +17,7 @@ mod secrets_and_privileges;
 
 use std::{env, sync::Mutex, thread};
 
-use kperf_tests::{Kperf, kperf};
+use kperf_tests::kperf;
 
 use self::{
     component::Behaviour,
@@ -49,8 +49,7 @@ fn seeds(default: &[u64]) -> Vec<u64> {
 
 /// Prints the violations of a scenario, and returns whether it has none.
 fn holds_for(scenario: &Scenario) -> bool {
-    let kperf = env::var("KPERF_TEST_BINARY")
-        .map_or_else(|_| kperf!(), |path| Kperf::new(&path).with_few_pods());
+    let kperf = kperf!();
     let mut observed = execution::run(&kperf, scenario);
     let violations = if scenario.is_experiment {
         experiment::violations(&kperf, scenario, &mut observed)

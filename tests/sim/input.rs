@@ -10,7 +10,6 @@ mod input_limits;
 mod invalid_input;
 mod large_inputs;
 mod multiple_files;
-mod mutated_values;
 mod name_collisions;
 pub(crate) mod unused_input;
 mod unused_request_keys;

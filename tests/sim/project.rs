@@ -1,9 +1,5 @@
-//! The repository itself: its structure, its manual and its generated files.
+//! The repository itself: its manual, its source archive and its Cargo features.
 
-mod builtin_plugin_names;
-pub(crate) mod dependency_rules;
 mod documentation;
-mod rbac_page;
-pub(crate) mod reference;
 mod source_archive;
 mod workspace_features;

@@ -34,15 +34,10 @@ use std::{
     thread,
 };
 
-use kperf_tests::{Kperf, ProcessOutput, kperf};
+use kperf_tests::ProcessOutput;
 
 /// The runs mostly wait, because their rates are low.
 const CONCURRENCY: usize = 4;
-
-fn binary() -> Kperf {
-    env::var("KPERF_TEST_BINARY")
-        .map_or_else(|_| kperf!(), |path| Kperf::new(&path).with_few_pods())
-}
 
 /// Collects all violations of a row, so that one run shows them all.
 #[derive(Default)]

@@ -5,7 +5,7 @@ use std::fs;
 use crate::repo_root;
 
 /// The command that regenerates the reference.
-pub const COMMAND: &str = "KPERF_BLESS=1 cargo test -p kperf-tests --test sim reference::";
+pub const COMMAND: &str = "KPERF_BLESS=1 cargo test -p kperf-library-tests reference::";
 
 const END_MARKER: &str = "<!-- END GENERATED -->";
 

@@ -10,10 +10,12 @@
     reason = "test support: any error here is a test failure"
 )]
 
+mod binary;
 pub mod cleanup_checks;
 mod cluster_command_runner;
 pub mod data_command_checks;
 pub mod deletion_preview_checks;
+mod exit_code;
 pub mod fault_injection;
 pub mod foreign_object_checks;
 pub mod gadget_operator;
@@ -22,8 +24,9 @@ pub mod kubelet_trace;
 pub mod metrics_endpoint;
 pub mod openshift;
 pub mod process_memory;
-pub mod public_interface;
+pub mod pseudo_terminal;
 pub mod rbac;
+pub mod released_data;
 pub mod report_assertions;
 pub mod runner_group_fixtures;
 pub mod service_proxy;
@@ -37,7 +40,9 @@ use std::{
     sync::Once,
 };
 
+pub use binary::{binary_under_test, profile_directory};
 pub use cluster_command_runner::ClusterCli;
+pub use exit_code::Exit;
 pub use kperf_test_support::{
     ChildProcess, Port, ProcessOutput, Pushgateway, dirs::repo_root, eventually, plugin_build,
     require_programs, send_signal,
@@ -45,11 +50,11 @@ pub use kperf_test_support::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Creates a [`Kperf`] for the binary under test. Only usable in the integration tests of this crate.
+/// Creates a [`Kperf`] for the binary under test.
 #[macro_export]
 macro_rules! kperf {
     () => {
-        $crate::Kperf::new(env!("CARGO_BIN_EXE_kperf-host-under-test"))
+        $crate::Kperf::new($crate::binary_under_test())
             .with_few_pods()
             .with_compiled_plugins()
     };
@@ -69,9 +74,9 @@ pub struct Kperf {
 impl Kperf {
     /// Called by [`kperf!`].
     #[must_use]
-    pub fn new(binary: &str) -> Self {
+    pub fn new(binary: impl AsRef<Path>) -> Self {
         Self {
-            binary: binary.into(),
+            binary: binary.as_ref().to_owned(),
             dir: tempfile::tempdir().expect("cannot create a temporary directory"),
             has_few_pods: false,
         }

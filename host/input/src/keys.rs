@@ -1,6 +1,6 @@
 //! Key definitions for the host's file formats. Each mapping has one table of keys, next to the code that reads it.
 //!
-//! The parser takes the known keys and their ranges from the table. `tests/sim/project/reference` generates the JSON Schemas and
+//! The parser takes the known keys and their ranges from the table. `tests/library/tests/library/reference` generates the JSON Schemas and
 //! the reference from the same table.
 
 pub mod schema;

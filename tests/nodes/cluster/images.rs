@@ -15,6 +15,7 @@ use std::{
 
 use anyhow::Context as _;
 use kperf_test_support::dirs::target_dir;
+use kperf_tests::binary_under_test;
 use serde_json::{Value, json};
 
 use super::{fixture::script, run};
@@ -28,11 +29,10 @@ pub(crate) const NUTTCP_WORKER: &str = "localhost/kperf-host-worker-nuttcp:test"
 /// A component with known resource usage.
 pub(crate) const PLANTED_COMPONENT: &str = "localhost/planted-component:test";
 /// The default image of node pools.
-pub(crate) const KWOK: &str = kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
+pub(crate) const KWOK: &str = "registry.k8s.io/kwok/kwok:v0.7.0";
 /// The default image of workload pods. It runs as user 65535.
 pub(crate) const PAUSE: &str = "registry.k8s.io/pause:3.10";
 
-const BINARY_UNDER_TEST: &str = env!("CARGO_BIN_EXE_kperf-host-under-test");
 const BINARY_PATH: &str = "/usr/local/bin/kperf-host";
 const PRECOMPILED_PATH: &str = "/usr/local/lib/kperf-host";
 const CA_BUNDLE_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
@@ -63,7 +63,7 @@ pub(super) fn archive() -> anyhow::Result<PathBuf> {
 
     let (archive, stamp) = (cache.join("images.tar"), cache.join("stamp"));
     let mut version = String::new();
-    for executable in [BINARY_UNDER_TEST.into(), env::current_exe()?] {
+    for executable in [binary_under_test().to_owned(), env::current_exe()?] {
         let metadata = fs::metadata(executable)?;
         version += &format!("{}.{} ", metadata.mtime(), metadata.mtime_nsec());
     }
@@ -82,7 +82,7 @@ pub(super) fn archive() -> anyhow::Result<PathBuf> {
 fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
     let [base, tools, nuttcp, home, images] =
         ["base", "tools", "nuttcp", "home", "images"].map(|name| staging.join(name));
-    install_program(Path::new(BINARY_UNDER_TEST), &base, BINARY_PATH)?;
+    install_program(binary_under_test(), &base, BINARY_PATH)?;
     for entry in precompile(code_cache, &staging.join("probe"))? {
         let destination = format!("{PRECOMPILED_PATH}/{entry}");
         install_file(&code_cache.join(entry), &base, &destination)?;
@@ -178,7 +178,7 @@ fn install_tool(tool: &str, root: &Path) -> anyhow::Result<()> {
 /// valid when the host is rebuilt. Compiling two plugins into the new directory `probe` reveals the current hashes.
 fn precompile(code_cache: &Path, probe: &Path) -> anyhow::Result<Vec<String>> {
     let compile = |plugins: &[&str], output: &Path| {
-        run(Command::new(BINARY_UNDER_TEST)
+        run(Command::new(binary_under_test())
             .args(["plugin", "compile", "--output"])
             .arg(output)
             .args(plugins)

@@ -316,7 +316,7 @@ fn summary_marks_only_unoptimised_builds() {
     );
     assert_eq!(
         summary.contains("only the engine is optimised"),
-        env!("CARGO_BIN_EXE_kperf-host-under-test").ends_with("quick/kperf-host-under-test"),
+        kperf_tests::profile_directory() == "quick",
         "{summary}"
     );
 }

@@ -72,10 +72,10 @@ fn resume_rejects_an_updated_plugin() {
     );
 
     // The journal of an earlier release lacks the digest.
-    let path = format!("out/{}", kperf_experiment::journal::FILE_NAME);
-    let journal = fs::read_to_string(kperf.path(&path)).unwrap();
+    let path = "out/experiment.jsonl";
+    let journal = fs::read_to_string(kperf.path(path)).unwrap();
     let (head, rest) = journal.split_once("\"the plugin hot_configmaps\"").unwrap();
-    kperf.write(&path, &[head, rest.split_once(',').unwrap().1].concat());
+    kperf.write(path, &[head, rest.split_once(',').unwrap().1].concat());
     assert_prints(&kperf, &resume(3), &["differ in plugin"]);
 }
 

@@ -1,6 +1,6 @@
 //! Any ending: after the same events, every kind of run has the same exit code, report and leftovers.
 
-use kperf_process::exit_code::Exit;
+use kperf_tests::Exit;
 use kperf_tests::{
     metrics_endpoint::{MetricsEndpoint, Response},
     report_assertions::{finding, metric},

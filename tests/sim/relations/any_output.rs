@@ -5,7 +5,7 @@ use std::{fs, time::Duration};
 
 use kperf_report::{Outcome, Report, Severity};
 use kperf_sim::{Lifecycle, Sim, SimConfig};
-use kperf_tests::{Kperf, ProcessOutput, repo_root};
+use kperf_tests::{Kperf, ProcessOutput, kperf, repo_root};
 use run_result::{
     ThresholdStatus,
     comparison::threshold_title,
@@ -14,7 +14,7 @@ use run_result::{
 use serde_json::{Value, json};
 
 use super::{
-    Violations, any_ending, binary, check_rows,
+    Violations, any_ending, check_rows,
     execution::{Execution, items},
     output_readers::{self, EXPORTERS, Reading, normalise},
     scenario::{Event::*, Kind, Scenario},
@@ -213,7 +213,7 @@ fn with_outcome(name: &str, outcome: &str) -> Value {
 
 #[test]
 fn every_exporter_has_a_reader() {
-    let output = binary().run(&["plugin", "list", "--output=json"]);
+    let output = kperf!().run(&["plugin", "list", "--output=json"]);
     let plugins: Value = serde_json::from_str(&output.stdout).unwrap();
     let exporters = items(&plugins).filter(|plugin| plugin["world"] == "exporter");
     let mut names = Vec::from_iter(exporters.map(|plugin| plugin["name"].as_str().unwrap()));
@@ -266,7 +266,7 @@ fn outputs_of_a_stored_report_agree() {
         ("merge", "runner-group", "measured"),
     ];
     check_rows(&rows, &sample, |(command, name, outcome), violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         kperf.write("stored.json", &with_outcome(name, outcome).to_string());
         check_command(&kperf, &format!("{command} stored.json"), violations);
     });
@@ -286,7 +286,7 @@ fn outputs_of_a_comparison_or_a_table_agree() {
         rows.as_flattened(),
         &sample,
         |&(command, (slowdown, noise)), violations| {
-            let kperf = binary();
+            let kperf = kperf!();
             stored_reports::write_versions(&kperf, slowdown, noise, add_warnings);
             check_command(&kperf, command, violations);
             let mut stored = kperf.json("report.json");
@@ -308,7 +308,7 @@ fn no_finding_code_hides_a_warning() {
     assert!(codes.contains(&"target/backlog"), "{codes:?}");
     // The number of further warnings, of which the second exceeds the limits of all outputs.
     check_rows(&[0, 1_000], &[0, 1_000], |&further, violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         let mut report = with_outcome("load", "passed");
         for code in codes.iter().chain(std::iter::repeat_n(&"planted", further)) {
             add_finding(&mut report, "warning", code);
@@ -333,7 +333,7 @@ jobs:
      objects: [{objectTemplate: pod.yaml, replicas: 1}]}
 ";
     const POD: &str = "{apiVersion: v1, kind: Pod, metadata: {name: 'p-{{.Iteration}}'}, spec: {containers: [{name: c, image: pause}]}}";
-    let (kperf, mut violations) = (binary(), Violations::default());
+    let (kperf, mut violations) = (kperf!(), Violations::default());
     kperf.write("config.yaml", CONFIG);
     kperf.write("pod.yaml", POD);
     // If the events of a pod arrive together, its latency comes from timestamps in whole seconds, and must not be 0.
@@ -372,7 +372,7 @@ jobs:
 #[test]
 #[cfg(target_os = "linux")]
 fn every_output_names_a_failed_output() {
-    let kperf = binary();
+    let kperf = kperf!();
     kperf.write("stored.json", &with_outcome("load", "passed").to_string());
     let command = "report stored.json -o markdown -o r.json -o r.xml -o r.html -o junit=/dev/null -o csv=/dev/full";
     let output = kperf.run(&Vec::from_iter(command.split(' ')));
@@ -402,7 +402,7 @@ fn every_output_names_a_failed_output() {
 
 #[test]
 fn send_lag_is_no_error_in_a_run_that_passed() {
-    let kperf = binary();
+    let kperf = kperf!();
     let mut report = stored_reports::read("load");
     report["verdict"] = json!("invalid");
     report["findings"] = json!([]);
@@ -435,7 +435,7 @@ fn operations_that_were_not_sent_fail_their_phase() {
     }
     report["overall"] = report["phases"][0]["overall"].clone();
     report["phases"].as_array_mut().unwrap().push(bulk);
-    let kperf = binary();
+    let kperf = kperf!();
     kperf.write("stored.json", &report.to_string());
     let output = kperf.run(&[
         "report",

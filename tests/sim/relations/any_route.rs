@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use kperf_tests::{ChildProcess, Kperf};
+use kperf_tests::{ChildProcess, Kperf, kperf};
 use serde_json::{Value, json};
 
-use super::{Violations, audit_log::AuditLog, binary, check_rows};
+use super::{Violations, audit_log::AuditLog, check_rows};
 
 const VALUES: [&str; 10] = [
     "1.30", "010", "1e3", "off", "False", "null", "", DIGITS, "a,b", "$x",
@@ -139,7 +139,7 @@ fn write_own_file(kperf: &Kperf, place: Place, variables: &str) {
 
 /// Runs the row, and returns the Service that the server received.
 fn received_service(&(place, route, default): &Row, violations: &mut Violations) -> Value {
-    let kperf = binary();
+    let kperf = kperf!();
     let yaml = entries(|name, value| match value {
         "" => format!("  {name}: ''\n"),
         _ => format!("  {name}: {value}\n"),
@@ -251,7 +251,8 @@ fn check(row: &Row, violations: &mut Violations) {
 
 #[test]
 fn server_receives_the_same_bytes_on_every_route() {
-    use {Place::*, Route::*};
+    use Place::*;
+    use Route::*;
     let places = [
         Setup,
         SetupFile,
@@ -291,7 +292,7 @@ fn server_receives_the_same_bytes_on_every_route() {
 
 /// Returns the number of a check's patches in each namespace, as the server has received them.
 fn patches_of_check(flag: &str, violations: &mut Violations) -> BTreeMap<String, usize> {
-    let kperf = binary();
+    let kperf = kperf!();
     let sim = kperf.start_sim(&["--objects", "nodes=1,pods=0", "--audit-log", "audit.log"]);
     let mut command = kperf.command(&["check", "--seed=1", "--kubeconfig", sim.kubeconfig()]);
     command.args(

@@ -9,13 +9,13 @@ use std::{
 };
 
 use kperf_runtime::{PluginManifest, World};
-use kperf_tests::{Kperf, metrics_endpoint::MetricsEndpoint, report_assertions::metric};
+use kperf_tests::{Kperf, kperf, metrics_endpoint::MetricsEndpoint, report_assertions::metric};
 use serde_json::{Value, json};
 
 use super::{
     Violations,
     audit_log::{AuditLog, Request},
-    binary, check_rows_with_concurrency,
+    check_rows_with_concurrency,
     execution::{Execution, Outcome, items},
     scenario::{Kind, Scenario},
 };
@@ -139,7 +139,7 @@ fn write_copy(kperf: &Kperf, benchmark: &str) {
 /// Compiles one copy at a time, because the scenarios share their code and then find it in the cache.
 fn compile_copy(benchmark: &str) {
     static COMPILER: Mutex<()> = Mutex::new(());
-    let kperf = binary();
+    let kperf = kperf!();
     write_copy(&kperf, benchmark);
     let guard = COMPILER.lock().unwrap();
     let output = kperf

@@ -1,11 +1,12 @@
 //! Compares the rows with the product's own lists, so that an addition needs a row or a reasoned exemption.
 
-use kperf_process::exit_code::Exit;
+use std::collections::BTreeSet;
+
+use kperf_tests::kperf;
 use serde_json::Value;
 
 use super::{
     any_ending::{self, SAMPLE},
-    binary,
     execution::items,
     scenario::{Event, Kind},
 };
@@ -67,7 +68,7 @@ fn assert_covers<'a>(table: &[Coverage], names: impl Iterator<Item = &'a str>) {
 
 #[test]
 fn every_built_in_benchmark_has_a_kind() {
-    let output = binary().run(&["plugin", "list", "--output=json"]);
+    let output = kperf!().run(&["plugin", "list", "--output=json"]);
     let plugins: Value = serde_json::from_str(&output.stdout).unwrap();
     let benchmarks = items(&plugins).filter(|plugin| plugin["world"] == "benchmark");
     assert_covers(
@@ -78,7 +79,7 @@ fn every_built_in_benchmark_has_a_kind() {
 
 #[test]
 fn every_file_type_has_a_kind() {
-    let kperf = binary();
+    let kperf = kperf!();
     kperf.write("unknown.yaml", "hello: world\n");
     // The error lists the types as "`KEY` (NAME)" or as "a NAME".
     let error = kperf.run(&["validate", "unknown.yaml"]).stderr;
@@ -93,14 +94,19 @@ fn every_file_type_has_a_kind() {
 
 #[test]
 fn every_exit_code_has_an_ending() {
+    let help = kperf!().run(&["--help"]).stdout;
+    let (_, table) = help.split_once("\nExit codes:\n").unwrap();
+    // A code is right-aligned in the first five columns.
+    let codes = table
+        .lines()
+        .filter_map(|line| line.get(..5)?.trim().parse().ok());
     // Only `net parse` exits with 8, and it runs nothing.
-    for (exit, _) in Exit::TABLE
+    let documented: BTreeSet<i32> = codes.filter(|code| *code != 8).collect();
+    let caused: BTreeSet<i32> = Event::ALL
         .iter()
-        .filter(|(exit, _)| *exit != Exit::NoResult)
-    {
-        let mut codes = Event::ALL.iter().map(|event| any_ending::exit_code(*event));
-        assert!(codes.any(|code| code == *exit), "no event causes {exit:?}");
-    }
+        .map(|event| any_ending::exit_code(*event) as i32)
+        .collect();
+    assert_eq!(documented, caused);
 }
 
 #[test]

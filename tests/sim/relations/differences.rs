@@ -1,6 +1,6 @@
 //! The deliberate differences between kinds of run, each with its reason. The relations allow no others.
 
-use kperf_process::exit_code::Exit;
+use kperf_tests::Exit;
 
 use super::scenario::{Event, Kind, Scenario};
 

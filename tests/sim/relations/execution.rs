@@ -8,7 +8,7 @@ use std::{
 };
 
 use kperf_tests::{
-    ChildProcess, Kperf, ProcessOutput, eventually,
+    ChildProcess, Kperf, ProcessOutput, eventually, kperf,
     plugin_build::hostile,
     report_assertions::{finding, metrics},
     send_signal,
@@ -18,7 +18,6 @@ use serde_json::Value;
 use super::{
     Violations,
     audit_log::Request,
-    binary,
     cluster::{Cluster, Holds, Objects},
     differences,
     input_files::{self, GATE, GRANTS},
@@ -57,7 +56,7 @@ pub(super) struct Outcome {
 
 impl Execution {
     pub(super) fn prepare(scenario: Scenario) -> Self {
-        let kperf = binary();
+        let kperf = kperf!();
         let mut arguments = input_files::write(&kperf, &scenario);
         let cluster = Cluster::start(&kperf);
         let mut flags = format!(

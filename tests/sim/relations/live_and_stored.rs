@@ -1,12 +1,11 @@
 //! Live and stored: `report` and `merge` of a run's report give the result of the run. `rg result` needs runner pods, so
 //! its rows are in the tests on real nodes.
 
-use kperf_process::exit_code::Exit;
-use kperf_tests::report_assertions::metric;
+use kperf_tests::{Exit, kperf, report_assertions::metric};
 use serde_json::{Value, json};
 
 use super::{
-    any_ending, binary, check_rows, differences,
+    any_ending, check_rows, differences,
     execution::{Counts, Execution, items},
     scenario::{Event::*, Kind, Scenario},
 };
@@ -116,7 +115,7 @@ impl RampUp {
 fn window_in_a_ramp_up_passes_live_and_stored() {
     let rows = [RampUp::Plain, RampUp::LateStart, RampUp::FailedChecks];
     check_rows(&rows, &rows[1..], |row, violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         kperf.write("load.yaml", &row.profile().to_string());
         let live = kperf.run(&[
             "run",
@@ -160,7 +159,7 @@ fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
     let slow = json!([{"path": path}, {"think": "14s"}, {"name": "later", "path": path}]);
     let requests = json!([{"name": "flow", "steps": steps}, {"name": "slow", "steps": slow}]);
     let spec = json!({"rate": 20, "duration": "28s", "client": 400, "requests": requests});
-    let kperf = binary();
+    let kperf = kperf!();
     kperf.write(
         "load.yaml",
         &json!({"version": 1, "specs": [spec]}).to_string(),
@@ -187,7 +186,7 @@ fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
 fn outage_in_the_last_window_fails_live_and_stored() {
     let rows = ["client: 2", "rate: 5", "rate: 20, arrivals: poisson"];
     check_rows(&rows, &rows[..2], |load, violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         let spec =
             format!("{{{load}, duration: 5s, requests: [request: {{path: /api/v1/nodes}}]}}");
         kperf.write("load.yaml", &format!("version: 1\nspecs: [{spec}]"));
@@ -212,7 +211,7 @@ fn outage_in_the_last_window_fails_live_and_stored() {
 
 #[test]
 fn stored_report_of_a_rejected_configuration_has_exit_code_2() {
-    let kperf = binary();
+    let kperf = kperf!();
     let config = "{name: test, namespace: {number: 1}, steps: [{name: wait, measurements: [{method: Sleep, identifier: sleep, params: {duration: 1ms}}]}]}";
     kperf.write("config.yaml", config);
     for command in [
@@ -228,7 +227,7 @@ fn stored_report_of_a_rejected_configuration_has_exit_code_2() {
 
 #[test]
 fn merge_of_consecutive_runs_has_their_threshold_results() {
-    let kperf = binary();
+    let kperf = kperf!();
     for (name, node, threshold, code) in [
         ("good", "node-1", "errors count < 1", 0),
         ("again", "node-1", "errors count < 1", 0),
@@ -294,7 +293,7 @@ fn merge_of_consecutive_runs_has_their_threshold_results() {
 
 #[test]
 fn every_output_marks_the_cost_of_unfinished_objects_as_a_lower_bound() {
-    let kperf = binary();
+    let kperf = kperf!();
     let mut report = super::stored_reports::read("load");
     report["metrics"] = json!([{"name": "component_cpu_per_object", "value": 0.123, "unit": "seconds", "labels": {"component": "manager"}}]);
     for missing in [0, 5] {

@@ -1,12 +1,12 @@
 //! Live and stored, for gates: an experiment, `report --by` of its results and `compare` of the same reports agree.
 
 use kperf_tests::{
-    Kperf,
+    Kperf, kperf,
     report_assertions::{experiment_table, metric},
 };
 use serde_json::{Value, json};
 
-use super::{Violations, binary, check_rows, execution::items, stored_reports};
+use super::{Violations, check_rows, execution::items, stored_reports};
 
 const PERCENTILES: [&str; 2] = ["p50", "p99"];
 /// No flag sets a significance level, but the two levels are equal for these numbers of rows and columns. For each
@@ -76,7 +76,7 @@ fn run(kperf: &Kperf, arguments: &[&str], violations: &mut Violations) -> (Optio
 #[test]
 fn stored_runs_have_the_gate_of_their_experiment() {
     check_rows(&["6ms", "100ms"], &["100ms"], |latency, violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         let gate = ["--baseline=sim-faults=latency=5ms", "--column=response p50"];
         let experiment = format!(
             "run --plugin=stale_get --sim=nodes=2,pods=0 --set=name=node-1 --total=10 --client=10 --server-metrics=off \
@@ -152,7 +152,7 @@ fn table_and_comparison_agree_at_the_same_significance_level() {
         &rows,
         &[(1.3, 0.02), (1.3, 0.1)],
         |&(slowdown, noise), violations| {
-            let kperf = binary();
+            let kperf = kperf!();
             stored_reports::write_versions(&kperf, slowdown, noise, equalise_levels);
             let (_, comparison) = run(&kperf, &["compare", "a", "b"], violations);
             let deciding = items(&comparison["metrics"]).filter(|metric| {
@@ -219,7 +219,7 @@ fn table_and_comparison_agree_on_runs_with_errors() {
         &rows,
         &rows[..2],
         |&(errors, slowdown, tolerated, outcome), violations| {
-            let kperf = binary();
+            let kperf = kperf!();
             stored_reports::write_versions(&kperf, slowdown, 0.02, |report| {
                 equalise_levels(report);
                 let is_after = report["labels"]["version"] == "b";
@@ -242,7 +242,7 @@ fn table_and_comparison_agree_on_runs_with_errors() {
 fn table_and_comparison_agree_on_expected_rejections() {
     let rows = [(0, 0), (50, 3)];
     check_rows(&rows, &rows, |&(percent, code), violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         stored_reports::write_versions(&kperf, 1.0, 0.02, |report| {
             let percent = 10 + percent * u64::from(report["labels"]["version"] == "b");
             let series = &mut report["phases"][0]["overall"];
@@ -267,7 +267,7 @@ fn junit_passes_only_the_columns_that_the_gate_has_decided() {
         (1.0, "--fail-on-inconclusive=false", "<skipped"),
     ];
     check_rows(&rows, &rows, |&(noise, flag, element), violations| {
-        let kperf = binary();
+        let kperf = kperf!();
         stored_reports::write_versions(&kperf, 1.0, noise, |_| {});
         let command = format!("report a b --by=version --baseline=version=a -o junit=j.xml {flag}");
         run(

@@ -2,4 +2,3 @@
 
 mod network_benchmarks;
 mod network_launch;
-mod network_tool_parsers;

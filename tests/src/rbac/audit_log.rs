@@ -8,7 +8,6 @@ use std::{
     path::Path,
 };
 
-use kperf_cluster::RUN_LABEL;
 use serde_json::Value;
 
 /// The attributes by which RBAC authorizes a request. In a rule, the group and the resource may be `*`.
@@ -106,7 +105,7 @@ impl UserRequests {
             let uri = text(&event["requestURI"]).replace("%2F", "/");
             if request.verb == "list" && uri.contains("kperf-host.io/nobodys") {
                 // The cleanup's search for objects with finalizers is optional.
-            } else if request.verb == "list" && uri.contains(RUN_LABEL) {
+            } else if request.verb == "list" && uri.contains("kperf-host.io/run") {
                 self.denied_label_searches.insert(request);
             } else if !(request.resource == "pods" && uri.contains("dryRun=All")) {
                 // The dry run is optional: after a stall, it looks for the reason why pods are rejected.

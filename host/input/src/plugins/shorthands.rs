@@ -1,7 +1,7 @@
 //! The built-in plugins for which a command, a profile key or a file extension is shorthand.
 //!
 //! Apart from kperf's request keys (`input/profile/request_kind.rs`), this is the only place in the host that names a
-//! plugin. Everything else follows from manifests; `tests/sim/project/builtin_plugin_names.rs` enforces this.
+//! plugin. Everything else follows from manifests; `tests/library/tests/library/builtin_plugin_names.rs` enforces this.
 
 use kperf_runtime::Plugin;
 

@@ -1,5 +1,5 @@
 # The metrics that the host reports. The host reads this table (host_metrics.rs), and docs/reference/metrics.md is generated
-# from it. tests/sim/project/reference/metrics_and_findings/model.rs describes the keys that only the reference uses.
+# from it. tests/library/tests/library/reference/metrics_and_findings/model.rs describes the keys that only the reference uses.
 
 - title: Latency and errors
   reported_in: load tests

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use kperf_process::exit_code::Exit;
+use kperf_tests::Exit;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -1,9 +1,10 @@
 //! The product's own lists of flags and keys.
 
-use std::{collections::BTreeSet, fs};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+};
 
-use clap::CommandFactory as _;
-use kperf_host::cli::Cli;
 use kperf_tests::repo_root;
 use serde_json::Value;
 
@@ -17,16 +18,14 @@ const FORMATS: [(&str, &str); 4] = [
 
 /// Returns the flags of a command such as `rg run`. Further words are arguments.
 pub(super) fn flags(command_line: &str) -> BTreeSet<String> {
-    let mut root = Cli::command();
-    root.build();
-    let command = command_line.split(' ').fold(&root, |command, word| {
-        command.find_subcommand(word).unwrap_or(command)
-    });
-    let names = command.get_arguments().filter_map(|arg| arg.get_long());
-    names
-        .filter(|name| !["help", "version"].contains(name))
-        .map(|name| format!("--{name}"))
-        .collect()
+    let path = repo_root().join("tests/data/flags.json");
+    let by_command: BTreeMap<String, BTreeSet<String>> =
+        serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+    let (_, flags) = by_command
+        .into_iter()
+        .find(|(command, _)| command_line.starts_with(command))
+        .unwrap_or_else(|| panic!("add the command of `{command_line}` to `reference::flag_list`"));
+    flags
 }
 
 /// Returns all keys, with names such as `spec.stages.rate`. The first part is a definition of the schemas, a format, or

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fs, path::Path};
 use kperf_tests::{
     ChildProcess, Kperf, eventually,
     fault_injection::TcpProxy,
+    kperf,
     metrics_endpoint::{MetricsEndpoint, Request, planted_metrics},
     plugin_build::build,
     repo_root,
@@ -13,7 +14,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::evidence::Evidence;
-use crate::relations::{binary, cluster::Cluster};
+use crate::relations::cluster::Cluster;
 
 /// The name in the certificate of the HTTPS endpoint.
 const SERVER_NAME: &str = "localhost";
@@ -97,7 +98,7 @@ fn respond(request: &Request) -> String {
 
 impl Trial {
     fn start() -> Self {
-        let kperf = binary();
+        let kperf = kperf!();
         let cluster = Cluster::start(&kperf);
         let (https, certificate) = MetricsEndpoint::start_tls(SERVER_NAME, respond);
         kperf.write("endpoint-ca.pem", &certificate);

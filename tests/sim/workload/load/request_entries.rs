@@ -142,7 +142,7 @@ fn normal_form_keeps_the_new_keys() {
             .stdout
     };
     let normal = show("p.yaml");
-    let parsed = kperf_input::profile::yaml_to_json(&normal).unwrap();
+    let parsed = yaml::documents(&normal).unwrap().remove(0);
     assert_eq!(
         parsed["specs"][0]["requests"],
         json!([

@@ -174,8 +174,8 @@ fn runs_third_party_scenario_within_its_grants() {
 
     // A copy of a built-in component does not get the grants of the built-in plugin.
     let copy = kperf.path("scenario.wasm");
-    let builtin = kperf_input::plugins::resolve("node10_job1_pod100").unwrap();
-    std::fs::write(&copy, builtin.bytes).unwrap();
+    let builtin = kperf_plugins::find("node10_job1_pod100").unwrap();
+    std::fs::write(&copy, builtin.wasm()).unwrap();
     let simulated = ["bench", "./scenario.wasm", "--sim", "--total", "20"];
     kperf
         .run(&simulated)
