@@ -71,6 +71,10 @@ pub struct Replacement {
 impl fmt::Display for Replacement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { key, winner, .. } = self;
+        let winner = match *winner == self.origin {
+            true => format!("a later {winner}"),
+            false => winner.to_string(),
+        };
         match self.origin.describe(&self.name) {
             setting if setting == *key => {
                 write!(f, "{setting} has no effect: {winner} overrides it")?

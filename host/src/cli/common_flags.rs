@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use clap::Args;
 use kperf_input::overrides::{Overrides, Parameters};
 use kperf_plan::Warning;
-use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_run::{cleanup::CleanupOptions, output::selection::repeated_keys};
 use kperf_text::flag;
@@ -42,6 +42,14 @@ impl ParameterArgs {
             ..Parameters::default()
         })
     }
+}
+
+/// Parses the `--set` flags of a command that has no `--lenient`.
+pub fn parse_distinct_sets(sets: &[String]) -> Result<Overrides, ExitError> {
+    if let Some(key) = repeated_keys(sets).first() {
+        bail_usage!("--set {key} has several values; remove all but one");
+    }
+    Overrides::parse(sets).or_exit(Exit::Usage)
 }
 
 #[derive(Clone, Debug, Default, Args)]

@@ -147,3 +147,31 @@ fn search_reports_numbers_that_runners_raise() {
         );
     }
 }
+
+#[test]
+fn conflicting_values_of_set_are_rejected() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    for (input, key) in [
+        ("load.yaml", "specs.0.total"),
+        ("--plugin=stale_list", "limit"),
+    ] {
+        let first = format!("--set={key}=2");
+        let message = format!("a later --set overrides `{key}`");
+        for (value, expected) in [(2, None), (3, Some(message.as_str()))] {
+            let second = format!("--set={key}={value}");
+            let arguments = ["run", input, "--sim=pods=0", "--dry-run", &first, &second];
+            assert_rejected(&kperf, &arguments, expected);
+        }
+    }
+    let _ = kperf
+        .run(&[
+            "plugin",
+            "inspect",
+            "stale_list",
+            "--set=limit=2",
+            "--set=limit=3",
+        ])
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["--set limit has several values"]);
+}

@@ -57,7 +57,9 @@ impl Origin {
     /// replace the values of the file.
     pub(super) fn is_meant_to_replace(&self, earlier: &Self) -> bool {
         let is_flag = matches!(self, Self::Set | Self::Flag(_)) || self.is_varied();
-        *earlier == Self::Default || self == earlier || earlier.is_shared() && is_flag
+        // A later variable file refines an earlier one, but two `--set` flags contradict each other.
+        let is_refinement = self == earlier && *self != Self::Set;
+        *earlier == Self::Default || is_refinement || earlier.is_shared() && is_flag
     }
 
     /// Names a setting of this origin in a message.

@@ -31,7 +31,9 @@ fn only_a_different_value_of_an_unintended_origin_is_reported() {
     for (earlier, later, value, is_reported) in [
         (Origin::Set, flag(), 2.0, true),
         (Origin::Set, flag(), 1.0, false),
-        (Origin::Set, Origin::Set, 2.0, false),
+        (Origin::Set, Origin::Set, 2.0, true),
+        (Origin::Set, Origin::Set, 1.0, false),
+        (Origin::VariableFile, Origin::VariableFile, 2.0, false),
         (Origin::Set, Origin::Vary, 2.0, true),
         (Origin::VariableFile, Origin::Set, 2.0, false),
         (Origin::VariableFile, Origin::Vary, 2.0, false),

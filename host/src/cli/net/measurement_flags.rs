@@ -7,13 +7,13 @@ use clap::{
     Args,
     builder::{PossibleValuesParser, TypedValueParser as _},
 };
-use kperf_input::overrides::Overrides;
 use kperf_network::{Placement, Selection, Tolerance};
 use kperf_network_benchmark::{Axis, Measurement};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_text::flag;
 use serde_json::Value;
 
+use crate::cli::common_flags::parse_distinct_sets;
 use crate::cli::common_flags::parse_each;
 
 /// Help text for the tolerance syntax.
@@ -125,8 +125,8 @@ pub struct ThresholdArgs {
 impl MeasureArgs {
     /// Converts the flags to a measurement definition.
     pub fn to_measurement(&self) -> Result<Measurement, ExitError> {
-        let parameters = Overrides::parse(&self.sets)
-            .and_then(|sets| sets.apply(Value::Null, &Value::Null))
+        let parameters = parse_distinct_sets(&self.sets)?
+            .apply(Value::Null, &Value::Null)
             .or_exit(Exit::Usage)?;
         let parameters = parameters.as_object().cloned().unwrap_or_default();
         let vary = parse_each(&self.vary, |text| {

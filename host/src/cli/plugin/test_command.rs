@@ -27,6 +27,7 @@ use kperf_text::file::{self, Kind};
 
 use crate::cli::{
     EngineArgs,
+    common_flags::parse_distinct_sets,
     output_flags::{self, OutputArgs},
     sim,
 };
@@ -169,7 +170,7 @@ fn read_setup(path: &Path) -> Result<Vec<SetupEntry>, ExitError> {
 
 fn build_config(args: &TestArgs, plugin: &Plugin, files: &FileAccess) -> Result<Config, ExitError> {
     let path = args.config.as_deref();
-    let sets = Overrides::parse(&args.sets).or_exit(Exit::Usage)?;
+    let sets = parse_distinct_sets(&args.sets)?;
     if path.is_none() && sets.is_empty() {
         return Ok(Config::Default);
     }

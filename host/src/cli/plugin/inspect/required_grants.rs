@@ -16,6 +16,8 @@ use kperf_workloads::load::{
 };
 use serde_json::Value;
 
+use crate::cli::common_flags::parse_distinct_sets;
+
 /// Resolves the configuration from `--config` and `--set` as a run does. Returns `None` if neither flag is given.
 pub(super) fn given_config(
     plugin: &Plugin,
@@ -25,7 +27,7 @@ pub(super) fn given_config(
     if file.is_none() && sets.is_empty() {
         return Ok(None);
     }
-    let overrides = Overrides::parse(sets).or_exit(Exit::Usage)?;
+    let overrides = parse_distinct_sets(sets)?;
     if !plugin.world().is_generator() {
         let files = FileAccess::new(None, file);
         return Ok(Some(
