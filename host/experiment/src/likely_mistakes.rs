@@ -46,7 +46,7 @@ impl Experiment<'_> {
         }
         if self.variants.len() == 1 && !self.table.tolerances.is_empty() {
             let message = "a tolerance cannot be tested with one variant; add --vary";
-            warnings.push(message.to_owned());
+            ignored.push(Warning::Ignored(message.to_owned()));
         }
         let warnings = warnings.into_iter().map(Warning::General);
         warnings.chain(ignored).collect()

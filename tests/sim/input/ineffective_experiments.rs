@@ -22,7 +22,6 @@ fn replaced_tolerances_and_shell_operators_are_reported() {
     let gate = "repeat: 2, vary: {total: [1, 2]}, tolerance: [p50 5%]";
     for (experiment, flags, expected) in [
         (gate, &["--tolerance=p50 9%"][..], None),
-        ("repeat: 2, tolerance: 5%", &[], Some("with one variant")),
         (
             "before: [echo, a, '&&', echo, b]",
             &["--allow=echo"],
@@ -51,6 +50,28 @@ fn replaced_tolerances_and_shell_operators_are_reported() {
     ] {
         let arguments = [&["run", "load.yaml", "--sim=pods=0", "--dry-run"], flags].concat();
         assert_rejected(&kperf, &arguments, Some(expected));
+    }
+}
+
+#[test]
+fn tolerance_without_variants_is_rejected_before_the_load() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 1"));
+    let command = ["run", "load.yaml", "--sim=pods=0", "--tolerance=5%"];
+    let _ = kperf
+        .run(&[&command[..], &["--results-dir=results"]].concat())
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["add --vary"]);
+    assert!(!kperf.path("results").exists());
+    for (flag, expected) in [
+        ("--repeat=2", Some("add --vary")),
+        ("--vary=total=1,2", None),
+    ] {
+        assert_rejected(
+            &kperf,
+            &[&command[..], &["--dry-run", flag]].concat(),
+            expected,
+        );
     }
 }
 
