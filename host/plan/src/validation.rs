@@ -31,12 +31,6 @@ pub fn validate(
     result: &mut FileResult,
     live: &LiveView,
 ) -> Result<String, ExitError> {
-    if show && !matches!(kind, FileKind::Profile) {
-        live.warn(format_args!(
-            "{}: --show applies only to load profiles",
-            file.display()
-        ));
-    }
     let warn = &mut |warning: Warning| result.warn(warning, live);
     let resolver = Resolver::new(request, request.new_plugins()?, warn);
     let check = |name: &str, exit| match exit {

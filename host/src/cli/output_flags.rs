@@ -4,9 +4,12 @@ use std::{convert::Infallible, fs::File, io::Read as _, path::Path};
 
 use clap::Args;
 use kperf_input::plugins::{Plugins, shorthands};
-use kperf_process::exit_code::ExitError;
+use kperf_process::exit_code::{ExitError, bail_usage};
 pub use kperf_run::output::selection::protect_inputs;
-use kperf_run::output::{run_exporters::ExportTarget, selection::OutputSelection};
+use kperf_run::output::{
+    run_exporters::{ExportTarget, ignored_settings},
+    selection::OutputSelection,
+};
 
 /// Output destinations in addition to the terminal.
 #[derive(Clone, Debug, Default, Args)]
@@ -70,5 +73,23 @@ fn is_wasm_file(path: &str) -> bool {
 
 /// Loads the exporters and validates their configurations and destinations.
 pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, ExitError> {
-    args.to_selection().prepare(plugins)
+    let outputs = args.to_selection().prepare(plugins)?;
+    reject_ignored_settings(args, &outputs)?;
+    Ok(outputs)
+}
+
+/// Rejects a value of `--output-set` that would have no effect, for a command that has no `--lenient`.
+pub fn reject_ignored_settings(
+    args: &OutputArgs,
+    outputs: &[ExportTarget],
+) -> Result<(), ExitError> {
+    if args.output_sets.is_empty() {
+        return Ok(());
+    }
+    let mut ignored = args.to_selection().replaced_settings();
+    ignored.extend(ignored_settings(outputs)?);
+    match ignored.first() {
+        Some(setting) => bail_usage!("{setting}; remove the --output-set that has no effect"),
+        None => Ok(()),
+    }
 }

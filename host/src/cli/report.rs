@@ -66,7 +66,7 @@ fn render(report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
         );
     }
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
+    let mut outputs = args.output.to_selection().prepare(&mut plugins)?;
     if run_result::experiment::Table::from_report(&report).is_some() {
         prepare_for_table(&mut outputs)?;
     } else if let Some((run, factors)) = find_stored_run(&args.paths[0]) {
@@ -84,6 +84,8 @@ fn render(report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
                 .push((INPUT_NAME_FACT.to_owned(), name.clone()));
         }
     }
+    // The effect of a setting may depend on the facts.
+    output_flags::reject_ignored_settings(&args.output, &outputs)?;
     for path in &args.paths {
         for file in expand_paths(slice::from_ref(path)).unwrap_or_default() {
             // An earlier table in a directory is not an input.

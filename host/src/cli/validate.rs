@@ -4,7 +4,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use kperf_experiment::{Experiment, ExperimentRequest};
-use kperf_input::format_detection::detect_file_kind;
+use kperf_input::{
+    format_detection::{FileKind, detect_file_kind},
+    warning::{InputReview, Warning},
+};
 use kperf_plan::{
     Input, Mode,
     validation::{FileResult, validate},
@@ -86,14 +89,28 @@ fn validate_file(
         file: args.experiment.clone(),
         ..ExperimentRequest::default()
     };
-    let Some(experiment) = Experiment::detect(&command_line, &request, options)? else {
+    let experiment = Experiment::detect(&command_line, &request, options)?;
+    if args.show {
+        let warn = &mut |warning| result.warn(warning, live);
+        let mut review = InputReview::new(args.lenient, warn);
+        review.extend(ignored_show(file, &kind, experiment.is_some()));
+        review.finish().or_exit(Exit::Usage)?;
+    }
+    let Some(experiment) = experiment else {
         return validate(file, kind, &request, args.show, result, live);
     };
-    if args.show {
-        live.warn("--show prints the profile of a single run; add --set experiment=null");
-    }
     experiment.validate(&mut |warning| result.warn(warning, live))?;
     Ok(format!("an experiment with {}", experiment.describe()))
+}
+
+/// Returns the reason why `--show` would print nothing for a file.
+fn ignored_show(file: &Path, kind: &FileKind, is_experiment: bool) -> Option<Warning> {
+    let problem = match kind {
+        FileKind::Profile if !is_experiment => return None,
+        FileKind::Profile => "--show prints the profile of a single run; add --set experiment=null",
+        _ => "--show applies only to load profiles; remove it",
+    };
+    Some(Warning::Ignored(format!("{}: {problem}", file.display())))
 }
 
 #[derive(Debug, Args)]

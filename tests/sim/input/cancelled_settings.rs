@@ -175,3 +175,55 @@ fn conflicting_values_of_set_are_rejected() {
         .assert_exit_code(2)
         .assert_stderr_contains(&["--set limit has several values"]);
 }
+
+#[test]
+fn commands_on_stored_reports_reject_exporter_settings_without_effect() {
+    let kperf = kperf!();
+    kperf.write("load.yaml", &profile("total: 20"));
+    let _ = kperf
+        .run(&["run", "load.yaml", "--sim=pods=0", "--output=a.json"])
+        .assert_exit_code(0);
+    let _ = kperf
+        .run(&["run", "load.yaml", "--sim=pods=0", "--output=b.json"])
+        .assert_exit_code(0);
+    let ignored = [
+        "--output-set=json.intervals=false",
+        "--output-set=json.intervalHistograms=true",
+    ];
+    let replaced = [
+        "--output-set=json.compact=true",
+        "--output-set=json.compact=false",
+    ];
+    for command in ["report a.json", "merge a.json", "compare a.json b.json"] {
+        let command = Vec::from_iter(command.split(' ').chain(["--output=out.json"]));
+        for settings in [ignored, replaced] {
+            let _ = kperf
+                .run(&[&command[..], &settings].concat())
+                .assert_exit_code(2)
+                .assert_stderr_contains(&["remove the --output-set"]);
+            assert!(!kperf.path("out.json").exists());
+        }
+        let _ = kperf.run(&[&command[..], &replaced[..1]].concat());
+        std::fs::remove_file(kperf.path("out.json")).unwrap();
+    }
+}
+
+#[test]
+fn show_is_rejected_if_it_would_print_nothing() {
+    let kperf = kperf!();
+    let load = profile("total: 1");
+    for (content, expected) in [
+        (load.clone(), None),
+        (
+            load.replacen('{', "{experiment: {repeat: 2}, ", 1),
+            Some("--set experiment=null"),
+        ),
+        (
+            format!("{{count: 1, loadProfile: {load}}}"),
+            Some("only to load profiles"),
+        ),
+    ] {
+        kperf.write("test.yaml", &content);
+        assert_rejected(&kperf, &["validate", "test.yaml", "--show"], expected);
+    }
+}

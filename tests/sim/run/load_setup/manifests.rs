@@ -189,13 +189,9 @@ fn explains_common_mistakes_at_their_line() {
         );
         kperf.write("group.yaml", &group);
         kperf
-            .run(&["validate", "group.yaml", "--show"])
+            .run(&["validate", "group.yaml"])
             .assert_exit_code(exit_code)
-            .assert_stderr_contains(&[
-                "group.yaml:3:",
-                message,
-                "--show applies only to load profiles",
-            ]);
+            .assert_stderr_contains(&["group.yaml:3:", message]);
     }
 }
 
