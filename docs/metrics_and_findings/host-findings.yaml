@@ -27,11 +27,11 @@
     - code: self-check/clients-busy
       severity: [info]
       meaning: "A request waited 100 ms or more for an idle client."
-      fix: "Use `--client auto`. If clients are already added on demand, set a number above their limit."
+      fix: "Remove or raise a fixed `--client`. If clients are already added on demand, set a number above their limit."
     - code: self-check/dropped
       severity: [warning, error]
       meaning: "0.1% of the scheduled requests were never sent (error: 10%). Above 1%, the run cannot pass."
-      fix: "Use `--client auto`, or lower the rate to the server's capacity."
+      fix: "Remove or raise a fixed `--client`, or lower the rate to the server's capacity."
     - code: self-check/uncounted-drops
       severity: [warning]
       meaning: "At the end of a replay, the plugin failed, or needed over 1 s to list the unsent requests. `dropped` is a lower bound, so no threshold on the load can pass."
@@ -47,7 +47,7 @@
     - code: self-check/rate-missed
       severity: [warning]
       meaning: "An open loop ended before 98% of its planned requests, or more than 10% and 2 s behind its schedule. The run cannot pass."
-      fix: "Use `--client auto`, or lower the rate. Limit a finite generator plugin with `total`."
+      fix: "Remove or raise a fixed `--client`, or lower the rate. Limit a finite generator plugin with `total`."
     - code: self-check/no-success
       severity: [error]
       meaning: "No request of the phase succeeded."

@@ -505,7 +505,7 @@ fn describe_overrun(result: &PhaseResult, phase: &PhaseConfig) -> Option<String>
     let overrun = sending.checked_sub(planned + pause)?;
     (overrun > planned.mul_f64(limit::MAX_OVERRUN_RATIO).max(limit::MIN_OVERRUN)).then(|| {
         format!(
-            "sending took {sending:.1?} instead of {planned:.1?}; use --client auto, lower the rate, or set the rate to 0 for a closed loop"
+            "sending took {sending:.1?} instead of {planned:.1?}; remove or raise a fixed --client, lower the rate, or set the rate to 0 for a closed loop"
         )
     })
 }

@@ -226,7 +226,7 @@ impl Diagnosis<'_> {
                 "the limit on concurrent requests (all were waiting for responses): in an operator file, raise or remove `client`"
             }
             ClientWait::Clients => {
-                "the number of clients (all were waiting for responses): raise --client, or use --client auto"
+                "the number of clients (all were waiting for responses): remove or raise a fixed --client"
             }
         }
     }

@@ -123,7 +123,7 @@ impl Uncertainty {
                     "use an idle machine, a lower rate, or objects that stay in each state long enough to be observed"
                 }
                 MissingCause::Abandoned => "run the load to its end",
-                MissingCause::NeverSent => "use --client auto, or lower the rate",
+                MissingCause::NeverSent => "remove or raise a fixed --client, or lower the rate",
             },
             Self::UnfinishedObjects => {
                 "fix the cause that the warnings about the objects name, or allow more time for them to finish"
@@ -153,7 +153,7 @@ impl Uncertainty {
             Self::WorkflowRampUp | Self::UnfinishedRampUp => {
                 "make the spec outlast its first iteration by more than one window"
             }
-            Self::NoFreeClient => "use --client auto, or lower the rate",
+            Self::NoFreeClient => "remove or raise a fixed --client, or lower the rate",
             Self::RecoveryNotObserved => "set a longer `periods.after`",
             Self::PausedLoad => "lower --deadline, or let the outage end within `periods.during`",
             Self::UncertainImpact => {

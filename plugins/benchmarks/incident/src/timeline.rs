@@ -286,7 +286,7 @@ fn describe_unsent(name: &str) -> Result<Option<String>, Failure> {
     } = run::impact(name, name)?.measured;
     let is_undelivered = never_sent as f64 > MAX_UNSENT_RATIO * scheduled as f64;
     Ok(is_undelivered.then(|| {
-        format!("{name}: {never_sent} of {scheduled} requests were never sent; set `client: auto`, lower the rate, or use a closed-loop load")
+        format!("{name}: {never_sent} of {scheduled} requests were never sent; remove or raise a fixed `client`, lower the rate, or use a closed-loop load")
     }))
 }
 

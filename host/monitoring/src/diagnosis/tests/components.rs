@@ -210,7 +210,7 @@ fn distinguishes_the_reasons_for_client_time() {
     for (metric, advice) in [
         ("send_lag_mean", "load generator is saturated"),
         ("stream_wait_mean", "raise --conns"),
-        ("cpu", "raise --client"),
+        ("cpu", "raise a fixed --client"),
     ] {
         let waiting = with_metric(phase("GET", |_| 5.0, 200.0), metric, 0.2);
         let outcome = diagnose(&[gets(HEALTHY)], &[&waiting]);
