@@ -10,19 +10,19 @@ use rcgen::{
 
 /// A certificate with its key.
 #[derive(Clone)]
-pub(crate) struct Identity {
-    pub(crate) certificate_pem: String,
-    pub(crate) key_pem: String,
+pub struct Identity {
+    pub certificate_pem: String,
+    pub key_pem: String,
 }
 
 /// Signs server and client certificates.
-pub(crate) struct CertificateAuthority {
+pub struct CertificateAuthority {
     certificate_pem: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl CertificateAuthority {
-    pub(crate) fn new() -> anyhow::Result<Self> {
+    pub fn new() -> anyhow::Result<Self> {
         let key = KeyPair::generate()?;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -39,12 +39,24 @@ impl CertificateAuthority {
         })
     }
 
-    pub(crate) fn certificate_pem(&self) -> &str {
+    pub fn certificate_pem(&self) -> &str {
         &self.certificate_pem
     }
 
     /// Issues a certificate for a server on loopback that is also the cluster's `kubernetes` service.
-    pub(crate) fn issue_server(&self) -> anyhow::Result<Identity> {
+    pub fn issue_server(&self) -> anyhow::Result<Identity> {
+        self.issue_for_loopback(vec![ExtendedKeyUsagePurpose::ServerAuth])
+    }
+
+    /// Issues a certificate for a server that is also a client of itself, as etcd is.
+    pub(crate) fn issue_peer(&self) -> anyhow::Result<Identity> {
+        self.issue_for_loopback(vec![
+            ExtendedKeyUsagePurpose::ServerAuth,
+            ExtendedKeyUsagePurpose::ClientAuth,
+        ])
+    }
+
+    fn issue_for_loopback(&self, usages: Vec<ExtendedKeyUsagePurpose>) -> anyhow::Result<Identity> {
         let mut params = CertificateParams::new(
             [
                 "localhost",
@@ -55,8 +67,8 @@ impl CertificateAuthority {
             ]
             .map(str::to_owned),
         )?;
-        params.distinguished_name = common_name("kube-apiserver");
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        params.distinguished_name = common_name("localhost");
+        params.extended_key_usages = usages;
         for address in ["127.0.0.1", "::1", "10.96.0.1"] {
             let address: IpAddr = address.parse()?;
             params.subject_alt_names.push(SanType::IpAddress(address));
@@ -65,7 +77,7 @@ impl CertificateAuthority {
     }
 
     /// Issues a client certificate. Kubernetes reads the common name as the user and the organisations as groups.
-    pub(crate) fn issue_client(&self, user: &str, groups: &[&str]) -> anyhow::Result<Identity> {
+    pub fn issue_client(&self, user: &str, groups: &[&str]) -> anyhow::Result<Identity> {
         let mut name = common_name(user);
         // rcgen stores one value per attribute type; a custom attribute with the same OID adds a second.
         ensure!(

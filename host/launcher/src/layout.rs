@@ -1,165 +1,160 @@
-//! The directory of a running control plane: keys, certificates, kubeconfigs, data and logs.
+//! The ports, keys and files of a control plane.
 
-use std::{
-    hash::{BuildHasher as _, RandomState},
-    path::{Path, PathBuf},
-};
-
-use anyhow::Context as _;
-use tempfile::TempDir;
+use std::path::{Path, PathBuf};
 
 use crate::{
-    certificates::{CertificateAuthority, signing_key_pem},
-    fake_kubevirt,
-    kubeconfig::{Credentials, Target, write_private},
+    CertificateAuthority, Component, Config, Connection, Credentials, Identity, Port,
+    StateDirectory, certificates::signing_key_pem, write_private,
 };
 
-/// The files that the components use. They are deleted on drop.
-pub(crate) struct Files {
-    directory: TempDir,
-    ca: CertificateAuthority,
-    token: String,
+/// The group that bypasses authorisation, and API Priority and Fairness.
+const MASTERS: &str = "system:masters";
+
+pub(crate) struct Layout {
+    directory: StateDirectory,
+    pub(crate) ca: CertificateAuthority,
+    /// An administrator of the API server. The other Kubernetes components accept the same certificate.
+    pub(crate) admin: Connection,
+    etcd_client: Connection,
+    /// By component.
+    ports: [u16; Component::ALL.len()],
+    pub(crate) etcd_peer_port: Port,
+    _reservations: Vec<Port>,
 }
 
-impl Files {
-    /// Creates the directory and all files that do not depend on a port.
-    pub(crate) fn create(options: &crate::Options) -> anyhow::Result<Self> {
-        let directory = tempfile::Builder::new()
-            .prefix("kperf-control-plane-")
-            .tempdir()
-            .context("cannot create a temporary directory")?;
-        let files = Self {
-            directory,
-            ca: CertificateAuthority::new()?,
-            token: random_token(),
+impl Layout {
+    pub(crate) fn create(config: &Config) -> anyhow::Result<Self> {
+        let mut ports = [0; Component::ALL.len()];
+        let mut reservations = Vec::new();
+        for port in &mut ports {
+            let reservation = Port::reserve()?;
+            *port = reservation.number();
+            reservations.push(reservation);
+        }
+        if let Some(proxy) = config.etcd_proxy {
+            ports[Component::Etcd as usize] = proxy.etcd_port;
+        }
+        // etcd accepts every certificate of its CA, so no user of the API server may have one.
+        let (ca, etcd_ca) = (CertificateAuthority::new()?, CertificateAuthority::new()?);
+        let etcd_identity = etcd_ca.issue_client("kube-apiserver", &[])?;
+        let admin_identity = ca.issue_client("kubernetes-admin", &[MASTERS])?;
+        let layout = Self {
+            directory: StateDirectory::create()?,
+            admin: connection(ports[Component::ApiServer as usize], &ca, admin_identity),
+            etcd_client: connection(
+                ports[Component::Etcd as usize],
+                &etcd_ca,
+                etcd_identity.clone(),
+            ),
+            ca,
+            ports,
+            etcd_peer_port: Port::reserve()?,
+            _reservations: reservations,
         };
-        let server = files.ca.issue_server()?;
-        let mut stages = include_str!("stages.yaml")
-            .replace("POD_LOG", &files.pod_log().display().to_string())
-            .replace(
-                "POD_START_MS",
-                &options.pod_start_delay.as_millis().to_string(),
-            );
-        if options.local_exec {
-            stages.push_str(
-                "---\n{apiVersion: kwok.x-k8s.io/v1alpha1, kind: ClusterExec, metadata: {name: all}, spec: {execs: [local: {}]}}\n",
-            );
+        layout.write("etcd-ca.crt", etcd_ca.certificate_pem())?;
+        layout.write_identity("etcd-server", &etcd_ca.issue_peer()?)?;
+        layout.write_identity("etcd-client", &etcd_identity)?;
+        layout.write_kubernetes_credentials()?;
+        layout.write_kwok_config(config)?;
+        Ok(layout)
+    }
+
+    fn write_kubernetes_credentials(&self) -> anyhow::Result<()> {
+        self.write("ca.crt", self.ca.certificate_pem())?;
+        self.write_identity("server", &self.ca.issue_server()?)?;
+        let (private_key, public_key) = signing_key_pem()?;
+        self.write("service-account.key", &private_key)?;
+        self.write("service-account.pub", &public_key)?;
+        // The default role bindings expect the first two names.
+        let users: [(Component, &str, &[&str]); 3] = [
+            (
+                Component::ControllerManager,
+                "system:kube-controller-manager",
+                &[],
+            ),
+            (Component::Scheduler, "system:kube-scheduler", &[]),
+            (Component::Kwok, "kwok", &[MASTERS]),
+        ];
+        for (component, user, groups) in users {
+            self.user(user, groups)?
+                .write_kubeconfig(&self.kubeconfig(component))?;
         }
-        if options.kubevirt {
-            stages.push_str("---\n");
-            stages.push_str(fake_kubevirt::STAGES);
-        }
+        Ok(())
+    }
+
+    fn write_kwok_config(&self, config: &Config) -> anyhow::Result<()> {
         let pod_log: String = (0..200)
             .map(|line| {
                 format!("2026-01-01T00:00:00.{line:09}Z stdout F line {line} of a virtual pod\n")
             })
             .collect();
-        let (service_account_key, service_account_public_key) = signing_key_pem()?;
-        for (path, text) in [
-            (files.ca(), files.ca.certificate_pem()),
-            (files.server_certificate(), &server.certificate_pem),
-            (files.server_key(), &server.key_pem),
-            (files.service_account_key(), &service_account_key),
-            (
-                files.service_account_public_key(),
-                &service_account_public_key,
-            ),
-            (files.stages(), &stages),
-            (files.pod_log(), &pod_log),
-            (
-                files.tokens(),
-                &format!("{},kperf-token,kperf-token,system:masters\n", files.token),
-            ),
-        ] {
-            write_private(&path, text)?;
-        }
-        Ok(files)
+        self.write("pod.log", &pod_log)?;
+        let quoted_path = serde_json::to_string(&self.file("pod.log"))?;
+        let delay = config.pod_start_delay.as_millis().to_string();
+        let mut documents = vec![
+            include_str!("stages.yaml")
+                .replace("POD_START_MS", &delay)
+                .replace("POD_LOG", &quoted_path),
+        ];
+        documents.extend_from_slice(&config.kwok_documents);
+        self.write("kwok.yaml", &documents.join("\n---\n"))
+    }
+
+    fn write_identity(&self, name: &str, identity: &Identity) -> anyhow::Result<()> {
+        self.write(&format!("{name}.crt"), &identity.certificate_pem)?;
+        self.write(&format!("{name}.key"), &identity.key_pem)
+    }
+
+    fn write(&self, name: &str, text: &str) -> anyhow::Result<()> {
+        write_private(&self.file(name), text)
     }
 
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    fn file(&self, name: &str) -> PathBuf {
-        self.directory.path().join(name)
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.directory().join(name)
     }
 
-    pub(crate) fn ca(&self) -> PathBuf {
-        self.file("ca.crt")
+    pub(crate) fn kubeconfig(&self, component: Component) -> PathBuf {
+        self.file(&format!("{component}.kubeconfig"))
     }
 
-    pub(crate) fn server_certificate(&self) -> PathBuf {
-        self.file("server.crt")
+    pub(crate) fn port(&self, component: Component) -> u16 {
+        self.ports[component as usize]
     }
 
-    pub(crate) fn server_key(&self) -> PathBuf {
-        self.file("server.key")
+    /// A connection to the API server with a new client certificate.
+    pub(crate) fn user(&self, name: &str, groups: &[&str]) -> anyhow::Result<Connection> {
+        let identity = self.ca.issue_client(name, groups)?;
+        Ok(connection(
+            self.port(Component::ApiServer),
+            &self.ca,
+            identity,
+        ))
     }
 
-    pub(crate) fn service_account_key(&self) -> PathBuf {
-        self.file("service-account.key")
-    }
-
-    pub(crate) fn service_account_public_key(&self) -> PathBuf {
-        self.file("service-account.pub")
-    }
-
-    pub(crate) fn tokens(&self) -> PathBuf {
-        self.file("tokens.csv")
-    }
-
-    /// The log file that every container of a virtual pod serves.
-    fn pod_log(&self) -> PathBuf {
-        self.file("pod.log")
-    }
-
-    pub(crate) fn stages(&self) -> PathBuf {
-        self.file("stages.yaml")
-    }
-
-    /// The path of a user's kubeconfig, which [`Self::write_kubeconfig`] writes.
-    pub(crate) fn kubeconfig(&self, user: &str) -> PathBuf {
-        self.file(&format!("{}.kubeconfig", user.replace(['/', ':'], "-")))
-    }
-
-    /// An admin bearer token.
-    pub(crate) fn token(&self) -> &str {
-        &self.token
-    }
-
-    /// Connection settings for a user, with a new client certificate.
-    pub(crate) fn target(&self, url: &str, user: &str, groups: &[&str]) -> anyhow::Result<Target> {
-        Ok(Target {
-            url: url.to_owned(),
-            ca_pem: self.ca.certificate_pem().to_owned(),
-            credentials: Credentials::Certificate(self.ca.issue_client(user, groups)?),
-        })
-    }
-
-    /// Connection settings with the admin token.
-    pub(crate) fn token_target(&self, url: &str) -> Target {
-        Target {
-            url: url.to_owned(),
-            ca_pem: self.ca.certificate_pem().to_owned(),
-            credentials: Credentials::Token(self.token.clone()),
+    /// A connection to a component's own port, which may read its metrics and profiles.
+    pub(crate) fn endpoint(&self, component: Component) -> Connection {
+        match component {
+            Component::Etcd => self.etcd_client.clone(),
+            _ => Connection {
+                url: url(self.port(component)),
+                ..self.admin.clone()
+            },
         }
-    }
-
-    /// Writes a user's kubeconfig with a new client certificate.
-    pub(crate) fn write_kubeconfig(
-        &self,
-        url: &str,
-        user: &str,
-        groups: &[&str],
-    ) -> anyhow::Result<PathBuf> {
-        let path = self.kubeconfig(user);
-        self.target(url, user, groups)?.write(&path)?;
-        Ok(path)
     }
 }
 
-/// Generates a token that is random enough for a server that listens only on loopback.
-fn random_token() -> String {
-    let random = RandomState::new();
-    format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))
+pub(crate) fn url(port: u16) -> String {
+    format!("https://127.0.0.1:{port}")
+}
+
+fn connection(port: u16, ca: &CertificateAuthority, identity: Identity) -> Connection {
+    Connection {
+        url: url(port),
+        ca_pem: ca.certificate_pem().to_owned(),
+        credentials: Credentials::Certificate(identity),
+    }
 }

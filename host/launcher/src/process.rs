@@ -1,30 +1,31 @@
-//! The process of a running component.
+//! A running program whose output goes to a log file.
 
 use std::{
-    env,
-    ffi::OsStr,
-    fs::{self, File},
+    fs::File,
+    io::{self, Read as _, Seek as _, SeekFrom},
+    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use nix::{
-    sys::{
-        signal::{Signal, kill},
-        wait::{Id, WaitPidFlag, WaitStatus, waitid},
-    },
+    sys::signal::{Signal, kill},
     unistd::Pid,
 };
 
-use crate::{Component, process_group::ProcessGroup};
+use crate::ProcessGroup;
 
-/// A component's process. It is killed and reaped on drop.
+/// How much of a log an error message quotes.
+const TAIL_LINES: usize = 20;
+const MAX_TAIL_BYTES: u64 = 16 << 10;
+
+/// A child process. It is killed and reaped on drop.
 #[derive(Debug)]
-pub(crate) struct Process {
-    component: Component,
+pub struct Process {
+    name: String,
     child: Child,
     /// Whether the process has been reaped, after which its PID may be reused.
     reaped: bool,
@@ -32,87 +33,75 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts `program` in `directory`. The log is opened for appending, so that it survives a restart.
-    pub(crate) fn start(
-        component: Component,
-        program: &Path,
-        arguments: &[impl AsRef<OsStr>],
-        directory: &Path,
+    /// Starts `command` in `group`. The log is opened for appending, so that it survives a restart.
+    pub fn start(
+        name: &str,
+        command: &mut Command,
+        log: &Path,
         group: &ProcessGroup,
     ) -> anyhow::Result<Self> {
-        let log = log_file(directory, component);
         let output = File::options()
             .create(true)
             .append(true)
-            .open(&log)
-            .with_context(|| log.display().to_string())?;
-        let mut command = Command::new(program);
+            .mode(0o600)
+            .open(log)
+            .with_context(|| format!("cannot create {}", log.display()))?;
         command
-            .args(arguments)
-            // Isolate the component from the developer's settings: ETCD_*, proxies, KUBECONFIG and ~/.kwok.
-            .env_clear()
-            .env("HOME", directory)
-            .env("PATH", "/usr/bin:/bin")
-            // CI trades memory for CPU time with this setting of Go's garbage collector.
-            .envs(env::var_os("GOGC").map(|percent| ("GOGC", percent)))
-            .current_dir(directory)
             .stdin(Stdio::null())
             .stdout(output.try_clone()?)
             .stderr(output);
-        let child = group
-            .spawn(&mut command)
-            .with_context(|| format!("cannot start {component} ({})", program.display()))?;
+        let child = group.spawn(command).with_context(|| {
+            format!("cannot start {name} ({})", command.get_program().display())
+        })?;
         Ok(Self {
-            component,
+            name: name.to_owned(),
             child,
             reaped: false,
-            log,
+            log: log.to_owned(),
         })
     }
 
-    pub(crate) fn component(&self) -> Component {
-        self.component
+    pub fn name(&self) -> &str {
+        &self.name
     }
 
-    pub(crate) fn id(&self) -> u32 {
+    pub fn id(&self) -> u32 {
         self.child.id()
     }
 
+    pub fn log(&self) -> &Path {
+        &self.log
+    }
+
     /// The exit status, if the process has exited.
-    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
         let status = self.child.try_wait().ok().flatten();
         self.reaped |= status.is_some();
         status
     }
 
-    pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        ensure!(!self.reaped, "{} has exited", self.component);
-        kill(self.pid()?, signal)
-            .with_context(|| format!("cannot send {signal} to {}", self.component))
+    /// Fails with the last lines of the log if the process has exited.
+    pub fn ensure_running(&mut self) -> anyhow::Result<()> {
+        let Some(status) = self.exit_status() else {
+            return Ok(());
+        };
+        match self.log_tail().as_str() {
+            "" => bail!("{} exited ({status}) without any output", self.name),
+            tail => bail!(
+                "{} exited ({status}); its last log lines:\n{tail}",
+                self.name
+            ),
+        }
     }
 
-    /// Freezes the process with SIGSTOP and waits until all its threads have stopped. Until then, it may still respond.
-    pub(crate) fn pause(&self) -> anyhow::Result<()> {
-        self.signal(Signal::SIGSTOP)?;
-        // The kernel reports the stop once the last thread has stopped. WNOWAIT does not consume the status, because
-        // `Child` must still reap the process.
-        let flags = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-        let status = waitid(Id::Pid(self.pid()?), flags)
-            .with_context(|| format!("cannot wait for {} to stop", self.component))?;
-        ensure!(
-            matches!(status, WaitStatus::Stopped(..)),
-            "{} has exited",
-            self.component
-        );
-        Ok(())
-    }
-
-    fn pid(&self) -> anyhow::Result<Pid> {
-        Ok(Pid::from_raw(i32::try_from(self.child.id())?))
+    pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        ensure!(!self.reaped, "{} has exited", self.name);
+        kill(Pid::from_raw(self.id().cast_signed()), signal)
+            .with_context(|| format!("cannot send {signal} to {}", self.name))
     }
 
     /// Sends SIGTERM, and kills the process if it has not exited after `grace`.
-    pub(crate) fn stop(mut self, grace: Duration) -> anyhow::Result<()> {
+    pub fn stop(mut self, grace: Duration) -> anyhow::Result<()> {
         self.signal(Signal::SIGTERM)?;
         let deadline = Instant::now() + grace;
         while self.exit_status().is_none() && Instant::now() < deadline {
@@ -122,16 +111,11 @@ impl Process {
     }
 
     /// The last lines of the log, for error messages.
-    pub(crate) fn log_tail(&self) -> String {
-        let bytes = fs::read(&self.log).unwrap_or_default();
+    pub fn log_tail(&self) -> String {
+        let bytes = read_end(&self.log).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let lines: Vec<&str> = text.lines().collect();
-        lines[lines.len().saturating_sub(20)..].join("\n")
-    }
-
-    /// Whether the process exited because its port was already in use.
-    pub(crate) fn exited_on_port_conflict(&mut self) -> bool {
-        self.exit_status().is_some() && self.log_tail().contains("address already in use")
+        lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
     }
 }
 
@@ -142,7 +126,11 @@ impl Drop for Process {
     }
 }
 
-/// The path of a component's log in a control plane's directory.
-pub(crate) fn log_file(directory: &Path, component: Component) -> PathBuf {
-    directory.join(format!("{component}.log"))
+fn read_end(path: &Path) -> io::Result<Vec<u8>> {
+    let mut file = File::open(path)?;
+    let start = file.metadata()?.len().saturating_sub(MAX_TAIL_BYTES);
+    file.seek(SeekFrom::Start(start))?;
+    let mut bytes = Vec::new();
+    file.take(MAX_TAIL_BYTES).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }

@@ -20,14 +20,14 @@ use nix::{
 };
 
 /// Terminates the other processes first, so that nothing writes to the directory while it is deleted. SIGCONT wakes any
-/// stopped process.
+/// stopped process. `command -p` works whatever `PATH` is.
 const WATCHDOG_SCRIPT: &str = r#"
 trap '' HUP INT TERM
 while read -r _; do :; done
 kill -TERM 0
 kill -CONT 0
-sleep 1
-rm -rf -- "$1"
+command -p sleep 1
+command -p rm -rf -- "$1"
 kill -KILL 0
 "#;
 
@@ -59,12 +59,22 @@ impl ProcessGroup {
     pub fn spawn(&self, command: &mut Command) -> io::Result<Child> {
         command.process_group(self.id).spawn()
     }
+
+    /// The ID of the group, which is the PID of its watchdog.
+    pub fn id(&self) -> u32 {
+        self.watchdog.id()
+    }
+
+    /// Sends a signal to every process of the group. The watchdog ignores SIGHUP, SIGINT and SIGTERM.
+    pub fn signal(&self, signal: Signal) {
+        // The watchdog is reaped only on drop, so its PID cannot have been reused by another group.
+        killpg(Pid::from_raw(self.id), signal).ok();
+    }
 }
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        // The watchdog is reaped only after the signal, so its PID cannot have been reused by another group.
-        killpg(Pid::from_raw(self.id), Signal::SIGKILL).ok();
+        self.signal(Signal::SIGKILL);
         self.watchdog.wait().ok();
     }
 }

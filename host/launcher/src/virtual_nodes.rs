@@ -3,36 +3,43 @@
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
-use crate::Client;
+use crate::Connection;
 
 /// The name of a virtual node. It matches the simulator's naming, so that one profile works with both.
-pub(crate) fn name(index: u32) -> String {
+pub fn node_name(index: u32) -> String {
     format!("node-{index}")
 }
 
-/// Creates `count` virtual nodes.
-pub(crate) fn create(client: &Client, count: u32) -> anyhow::Result<()> {
-    for index in 0..count {
-        client
-            .post("/api/v1/nodes", &node(&name(index)))?
-            .error_for_status()
-            .with_context(|| format!("cannot create the virtual node {}", name(index)))?;
-    }
+pub(crate) fn create(admin: &Connection, index: u32) -> anyhow::Result<()> {
+    let name = node_name(index);
+    admin
+        .post("/api/v1/nodes", &node(&name))?
+        .json()
+        .with_context(|| format!("cannot create the virtual node {name}"))?;
     Ok(())
 }
 
-pub(crate) fn count_ready(client: &Client) -> anyhow::Result<usize> {
-    let nodes = client.get("/api/v1/nodes")?.error_for_status()?.json();
-    let items = nodes["items"].as_array().into_iter().flatten();
-    Ok(items.filter(|node| is_ready(node)).count())
+/// Whether every node meets `condition`.
+pub(crate) fn all(admin: &Connection, condition: fn(&Value) -> bool) -> anyhow::Result<bool> {
+    let nodes = admin.get("/api/v1/nodes")?.json()?;
+    Ok(nodes["items"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .all(condition))
 }
 
-fn is_ready(node: &Value) -> bool {
+pub(crate) fn is_ready(node: &Value) -> bool {
     node["status"]["conditions"]
         .as_array()
         .into_iter()
         .flatten()
         .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+}
+
+/// A new node has the taint `not-ready` until the controller manager has seen it ready.
+pub(crate) fn is_schedulable(node: &Value) -> bool {
+    node["spec"]["taints"].as_array().is_none_or(Vec::is_empty)
 }
 
 /// A Node as in the kwok documentation, but without the taint: there are no real nodes for pods to prefer.

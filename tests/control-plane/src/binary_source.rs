@@ -1,19 +1,15 @@
 //! Selects the source of the control plane: an existing cluster, a directory of binaries, or Go modules.
 
 use std::{
-    collections::BTreeMap,
     env,
     ffi::OsString,
     path::{Path, PathBuf},
 };
 
-use crate::{Component, go_build::GoModule};
+use crate::{ASSETS_VARIABLE, Component, Programs, go_build::GoModule};
 
 /// The environment variable with the kubeconfig path of an existing cluster to test against.
 pub const KUBECONFIG_VARIABLE: &str = "KPERF_TEST_KUBECONFIG";
-
-/// The environment variable with a directory that contains `etcd` and `kube-apiserver`, as in envtest.
-pub const ASSETS_VARIABLE: &str = "KUBEBUILDER_ASSETS";
 
 /// Where a control plane comes from.
 #[derive(Clone, Debug)]
@@ -21,23 +17,6 @@ pub enum Source {
     /// An existing cluster: nothing is started or stopped.
     Existing(PathBuf),
     Programs(Programs),
-}
-
-/// The paths of a control plane's binaries, by component.
-#[derive(Clone, Debug, Default)]
-pub struct Programs(BTreeMap<Component, PathBuf>);
-
-impl Programs {
-    /// The binary of a component, if available.
-    pub fn get(&self, component: Component) -> Option<&Path> {
-        self.0.get(&component).map(PathBuf::as_path)
-    }
-}
-
-impl FromIterator<(Component, PathBuf)> for Programs {
-    fn from_iter<I: IntoIterator<Item = (Component, PathBuf)>>(items: I) -> Self {
-        Self(items.into_iter().collect())
-    }
 }
 
 impl Source {
@@ -87,11 +66,7 @@ fn existing(kubeconfig: PathBuf) -> Result<Source, String> {
 }
 
 fn find_assets(directory: &Path, needed: &[Component]) -> Result<Programs, String> {
-    let programs: Programs = Component::ALL
-        .into_iter()
-        .map(|component| (component, directory.join(component.program())))
-        .filter(|(_, path)| path.is_file())
-        .collect();
+    let programs = Programs::in_directories(&[directory.to_owned()]);
     let missing: Vec<&str> = needed
         .iter()
         .filter(|component| programs.get(**component).is_none())
@@ -116,7 +91,7 @@ mod tests {
     fn reports_binaries_missing_from_assets_directory() {
         let directory = tempfile::tempdir().unwrap();
         for name in ["etcd", "kube-apiserver"] {
-            std::fs::write(directory.path().join(name), "").unwrap();
+            std::os::unix::fs::symlink("/bin/sh", directory.path().join(name)).unwrap();
         }
         let programs =
             find_assets(directory.path(), &[Component::Etcd, Component::ApiServer]).unwrap();

@@ -18,7 +18,7 @@ use anyhow::{Context as _, bail};
 use clap::{Parser, Subcommand};
 use nix::sys::signal::{SigSet, Signal};
 
-use crate::{Component, ControlPlane, Options, Seed, go_build::GoModule, kubeconfig};
+use crate::{Component, ControlPlane, Options, Seed, go_build::GoModule};
 
 #[derive(Parser)]
 #[command(
@@ -154,7 +154,7 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
     ensure_safe_to_overwrite(kubeconfig)?;
     println!("starting a control plane");
     let start = Instant::now();
-    let mut plane = ControlPlane::start(options)?;
+    let plane = ControlPlane::start(options)?;
     if plane.is_external() {
         bail!(
             "KPERF_TEST_KUBECONFIG selects an existing cluster; unset it to start a control plane"
@@ -174,18 +174,13 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
     println!("server      {}", plane.url());
     println!("kubeconfig  {}", kubeconfig.display());
     if let Some(directory) = plane.directory() {
-        println!("logs        {}", directory.join("*.log").display());
+        println!("logs        {}", directory.join("logs").display());
     }
     println!("press Ctrl-C to stop");
     while let Err(RecvTimeoutError::Timeout) =
         signal_receiver.recv_timeout(Duration::from_millis(500))
     {
-        if let Some(component) = plane.exited() {
-            let log = plane.logs(component).unwrap_or_default();
-            let skipped = log.lines().count().saturating_sub(20);
-            let tail: Vec<&str> = log.lines().skip(skipped).collect();
-            bail!("{component} exited:\n{}", tail.join("\n"));
-        }
+        plane.ensure_running()?;
     }
     println!("stopping the control plane");
     Ok(())
@@ -194,7 +189,7 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
 /// Fails if the file exists and was not written by this command, because it may be the user's own kubeconfig.
 fn ensure_safe_to_overwrite(path: &PathBuf) -> anyhow::Result<()> {
     match fs::read_to_string(path) {
-        Ok(text) if !text.contains(kubeconfig::NAME) => {
+        Ok(text) if !text.contains(kperf_launcher::CONTEXT) => {
             bail!(
                 "cannot overwrite {}: the file was not written by this command; choose another path",
                 path.display()

@@ -3,6 +3,7 @@
 use std::{fmt, io::Read, path::Path, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
+use kperf_launcher::{Connection, Credentials};
 use serde_json::Value;
 use ureq::{
     Agent,
@@ -10,7 +11,7 @@ use ureq::{
     tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig, TlsProvider},
 };
 
-use crate::kubeconfig::{Credentials, Target};
+use crate::kubeconfig;
 
 /// An API server client with the credentials of one user.
 pub struct Client {
@@ -64,10 +65,10 @@ impl fmt::Debug for StreamingResponse {
 impl Client {
     /// Creates a client for the current context of a kubeconfig, which must have a client certificate or a token.
     pub fn from_kubeconfig(path: &Path) -> anyhow::Result<Self> {
-        Self::new(&Target::read(path)?)
+        Self::new(&kubeconfig::read(path)?)
     }
 
-    pub(crate) fn new(target: &Target) -> anyhow::Result<Self> {
+    pub(crate) fn new(target: &Connection) -> anyhow::Result<Self> {
         let roots = [Certificate::from_pem(target.ca_pem.as_bytes())?];
         #[expect(deprecated, reason = "tests need no post-quantum key exchange")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());

@@ -9,10 +9,8 @@ use anyhow::{Context as _, bail};
 use nix::sys::signal::Signal;
 
 use crate::{
-    Client, Component, Options, Source,
-    component_process::log_file,
-    kubeconfig::Target,
-    local_supervisor::{ApiServerReplica, LocalControlPlane, admin_kubeconfig},
+    Client, Component, Options, Source, kubeconfig,
+    local_supervisor::{ApiServerReplica, LocalControlPlane},
 };
 
 /// A Kubernetes control plane to test against. Its child processes are killed when it is dropped or when this process
@@ -41,21 +39,12 @@ impl ControlPlane {
     }
 
     fn existing(kubeconfig: PathBuf) -> anyhow::Result<Self> {
-        let url = Target::read_url(&kubeconfig)?;
+        let url = kubeconfig::read_url(&kubeconfig)?;
         Ok(Self(Kind::Existing { kubeconfig, url }))
     }
 
     pub(crate) fn local(&self) -> anyhow::Result<&LocalControlPlane> {
         match &self.0 {
-            Kind::Local(local) => Ok(local),
-            Kind::Existing { .. } => {
-                bail!("this operation is not supported on an existing cluster")
-            }
-        }
-    }
-
-    fn local_mut(&mut self) -> anyhow::Result<&mut LocalControlPlane> {
-        match &mut self.0 {
             Kind::Local(local) => Ok(local),
             Kind::Existing { .. } => {
                 bail!("this operation is not supported on an existing cluster")
@@ -71,7 +60,7 @@ impl ControlPlane {
     /// The admin kubeconfig. For a local control plane it has a client certificate.
     pub fn kubeconfig(&self) -> PathBuf {
         match &self.0 {
-            Kind::Local(local) => admin_kubeconfig(&local.files),
+            Kind::Local(local) => local.kubeconfig("admin"),
             Kind::Existing { kubeconfig, .. } => kubeconfig.clone(),
         }
     }
@@ -80,38 +69,36 @@ impl ControlPlane {
     /// the user only discovery. A second call for the same user overwrites the file.
     pub fn kubeconfig_for_user(&self, user: &str, groups: &[&str]) -> anyhow::Result<PathBuf> {
         let local = self.local()?;
-        local.files.write_kubeconfig(&local.url, user, groups)
+        local.write_kubeconfig(&format!("user-{user}"), &local.launched.user(user, groups)?)
     }
 
     /// Writes an admin kubeconfig that uses [`Self::token`] instead of a certificate.
     pub fn kubeconfig_with_token(&self) -> anyhow::Result<PathBuf> {
         let local = self.local()?;
-        let path = local.files.kubeconfig("token");
-        local.files.token_target(&local.url).write(&path)?;
-        Ok(path)
+        local.write_kubeconfig("token", &local.token_connection(&local.token))
     }
 
     /// An admin bearer token; `None` for an existing cluster.
     pub fn token(&self) -> Option<&str> {
-        self.local().ok().map(|local| local.files.token())
+        self.local().ok().map(|local| local.token.as_str())
     }
 
     /// The URL of the API server.
     pub fn url(&self) -> &str {
         match &self.0 {
-            Kind::Local(local) => &local.url,
+            Kind::Local(local) => local.launched.url(),
             Kind::Existing { url, .. } => url,
         }
     }
 
     /// The certificate of the CA that signed the API server's certificate; `None` for an existing cluster.
     pub fn ca_file(&self) -> Option<PathBuf> {
-        self.local().ok().map(|local| local.files.ca())
+        self.local().ok().map(LocalControlPlane::ca_file)
     }
 
     /// The directory with the control plane's logs and other files; `None` for an existing cluster.
     pub fn directory(&self) -> Option<&Path> {
-        self.local().ok().map(|local| local.files.directory())
+        self.local().ok().map(|local| local.launched.directory())
     }
 
     /// A client with admin permissions.
@@ -121,7 +108,11 @@ impl ControlPlane {
 
     /// A component's log so far, across restarts.
     pub fn logs(&self, component: Component) -> anyhow::Result<String> {
-        let path = log_file(self.local()?.files.directory(), component);
+        let path = self
+            .local()?
+            .launched
+            .log_directory()
+            .join(format!("{component}.log"));
         let bytes = fs::read(&path).with_context(|| format!("{component} has no log"))?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
@@ -138,28 +129,27 @@ impl ControlPlane {
 
     /// Stops the API server gracefully, as an upgrade would, and waits for it to exit.
     pub fn stop_api_server(&mut self) -> anyhow::Result<()> {
-        self.local_mut()?.stop_api_server()
+        self.local()?.stop_api_server()
     }
 
     /// Kills the API server, as a crash would, and waits for it to exit.
     pub fn kill_api_server(&mut self) -> anyhow::Result<()> {
-        self.local_mut()?.kill_api_server()
+        self.local()?.kill_api_server()
     }
 
     /// Restarts the API server on the same port and waits until it is ready.
     pub fn start_api_server(&mut self) -> anyhow::Result<()> {
-        self.local_mut()?.start_api_server()
+        self.local()?.start_api_server()
     }
 
     /// Starts another API server with the same etcd, certificates and flags, and waits until it is ready.
     pub fn start_api_server_replica(&self) -> anyhow::Result<ApiServerReplica> {
-        let local = self.local()?;
-        local.start_api_server_replica(&local.options)
+        self.local()?.start_api_server_replica(&[])
     }
 
     /// The API server's port on loopback.
     pub fn port(&self) -> anyhow::Result<u16> {
-        Ok(self.local()?.port())
+        Ok(self.local()?.launched.port(Component::ApiServer))
     }
 
     /// The PID of a running component.
@@ -169,13 +159,16 @@ impl ControlPlane {
 
     /// The PIDs of the started components, all of which must be gone after the control plane is dropped.
     pub fn process_ids(&self) -> Vec<u32> {
-        self.local()
-            .map(LocalControlPlane::process_ids)
-            .unwrap_or_default()
+        let components = self.local().map(|local| local.launched.components());
+        components
+            .into_iter()
+            .flatten()
+            .map(|info| info.pid)
+            .collect()
     }
 
-    /// Returns a component that has exited unexpectedly, if any.
-    pub fn exited(&mut self) -> Option<Component> {
-        self.local_mut().ok().and_then(LocalControlPlane::exited)
+    /// Fails with its last log lines if a component has exited unexpectedly.
+    pub fn ensure_running(&self) -> anyhow::Result<()> {
+        self.local()?.launched.ensure_running()
     }
 }

@@ -107,7 +107,7 @@ impl GoModule {
                 .filter(|component| (*component == Component::Kwok) == is_kwok);
             let packages: Vec<_> = components
                 .clone()
-                .filter_map(|component| Some((component.program(), component.package()?)))
+                .map(|component| (component.program(), package(component)))
                 .collect();
             programs.extend(components.zip(module.programs(&packages)?));
         }
@@ -152,6 +152,17 @@ impl GoModule {
         }
         writeln!(stderr, "built in {:.0} s", start.elapsed().as_secs_f64()).ok();
         Ok(())
+    }
+}
+
+/// The Go package that a component's binary is built from.
+fn package(component: Component) -> &'static str {
+    match component {
+        Component::Etcd => "go.etcd.io/etcd/server/v3",
+        Component::ApiServer => "k8s.io/kubernetes/cmd/kube-apiserver",
+        Component::ControllerManager => "k8s.io/kubernetes/cmd/kube-controller-manager",
+        Component::Scheduler => "k8s.io/kubernetes/cmd/kube-scheduler",
+        Component::Kwok => "sigs.k8s.io/kwok/cmd/kwok",
     }
 }
 
@@ -283,9 +294,7 @@ mod tests {
             };
             let mut lines = module.lines();
             assert!(
-                lines.any(
-                    |line| Some(line.trim().trim_start_matches("tool ")) == component.package()
-                ),
+                lines.any(|line| line.trim().trim_start_matches("tool ") == package(component)),
                 "{component}"
             );
         }

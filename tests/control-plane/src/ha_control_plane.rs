@@ -8,13 +8,12 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use kperf_launcher::Connection;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
-    ApiServerReplica, Client, Component, ControlPlane, Options,
-    kubeconfig::{Credentials, Target},
-    load_balancer::LoadBalancer,
+    ApiServerReplica, Client, Component, ControlPlane, Options, load_balancer::LoadBalancer,
 };
 
 /// Linux's `USER_HZ`.
@@ -53,25 +52,25 @@ impl HaControlPlane {
         let directory = tempfile::tempdir()?;
         let policy = directory.path().join("audit-policy.json");
         fs::write(&policy, audit_policy().to_string())?;
-        let audited = |index| {
-            let log = audit_log_path(&directory, index);
-            options
-                .clone()
-                .api_server_flag(format!("--audit-policy-file={}", policy.display()))
-                .api_server_flag(format!("--audit-log-path={}", log.display()))
-                // Rotation would hide the older events.
-                .api_server_flag("--audit-log-maxsize=2000")
+        let log_flag = |index| {
+            format!(
+                "--audit-log-path={}",
+                audit_log_path(&directory, index).display()
+            )
         };
-        let plane = ControlPlane::start(audited(0))?;
+        let audited = options
+            .clone()
+            .api_server_flag(format!("--audit-policy-file={}", policy.display()))
+            .api_server_flag(log_flag(0))
+            // Rotation would hide the older events.
+            .api_server_flag("--audit-log-maxsize=2000");
+        let plane = ControlPlane::start(audited)?;
         let local = plane.local()?;
         let mut replicas = Vec::new();
         let mut ports = vec![plane.port()?];
         let mut process_ids = vec![plane.process_id(Component::ApiServer)?];
         for index in 1..servers {
-            let replica = local.start_api_server_replica(&Options {
-                etcd_proxy: None,
-                ..audited(index)
-            })?;
+            let replica = local.start_api_server_replica(&[log_flag(index)])?;
             ports.push(replica.port());
             process_ids.push(replica.process_id());
             replicas.push(replica);
@@ -122,15 +121,15 @@ impl HaControlPlane {
             .directory
             .path()
             .join(format!("{}.kubeconfig", self.port(route)));
-        self.target(route)?.write(&path)?;
+        self.target(route)?.write_kubeconfig(&path)?;
         Ok(path)
     }
 
-    fn target(&self, route: Route) -> anyhow::Result<Target> {
+    fn target(&self, route: Route) -> anyhow::Result<Connection> {
         let url = format!("https://127.0.0.1:{}", self.port(route));
-        Ok(Target {
-            credentials: Credentials::Token(self.token.clone()),
-            ..self.plane.local()?.files.token_target(&url)
+        Ok(Connection {
+            url,
+            ..self.plane.local()?.token_connection(&self.token)
         })
     }
 

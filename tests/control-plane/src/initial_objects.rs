@@ -9,7 +9,7 @@ use std::{
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
-use crate::{Client, virtual_nodes};
+use crate::Client;
 
 /// Number of concurrent requests.
 const CONCURRENCY: usize = 8;
@@ -122,7 +122,7 @@ fn pod(j: u32, nodes: u32) -> Value {
         "spec": {"containers": [{"name": "app", "image": "registry.example/app:1"}]},
     });
     if let Some(node) = j.checked_rem(nodes) {
-        pod["spec"]["nodeName"] = json!(virtual_nodes::name(node));
+        pod["spec"]["nodeName"] = json!(kperf_launcher::node_name(node));
     }
     pod
 }

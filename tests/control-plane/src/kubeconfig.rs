@@ -1,119 +1,57 @@
-//! Writes kubeconfigs for the local control plane, and reads the subset of other kubeconfigs that the tests need.
+//! Reads the subset of kubeconfigs that the tests need.
 
-use std::{
-    fs::{self, File},
-    io::Write as _,
-    os::unix::fs::OpenOptionsExt as _,
-    path::Path,
-};
+use std::{fs, path::Path};
 
 use anyhow::{Context as _, bail};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde_json::{Value, json};
+use kperf_launcher::{Connection, Credentials, Identity};
+use serde_json::Value;
 
-use crate::certificates::Identity;
-
-/// The name of the cluster, user and context in every generated kubeconfig.
-pub(crate) const NAME: &str = "kperf-control-plane";
-
-/// The credentials of a client.
-#[derive(Clone)]
-pub(crate) enum Credentials {
-    Certificate(Identity),
-    Token(String),
+/// Reads the server URL of a kubeconfig's current context, whatever its credentials.
+pub(crate) fn read_url(path: &Path) -> anyhow::Result<String> {
+    let document = parse(path)?;
+    let context = entry(&document, "context", &document["current-context"])?;
+    let cluster = entry(&document, "cluster", &context["cluster"])?;
+    let url = cluster["server"]
+        .as_str()
+        .context("the kubeconfig's cluster has no server")?;
+    Ok(url.to_owned())
 }
 
-/// The settings for connecting to an API server.
-#[derive(Clone)]
-pub(crate) struct Target {
-    pub(crate) url: String,
-    pub(crate) ca_pem: String,
-    pub(crate) credentials: Credentials,
-}
-
-impl Target {
-    /// Writes a self-contained kubeconfig that only its owner can read. The format is JSON, which is valid YAML.
-    pub(crate) fn write(&self, path: &Path) -> anyhow::Result<()> {
-        let user = match &self.credentials {
-            Credentials::Certificate(identity) => json!({
-                "client-certificate-data": STANDARD.encode(&identity.certificate_pem),
-                "client-key-data": STANDARD.encode(&identity.key_pem),
-            }),
-            Credentials::Token(token) => json!({ "token": token }),
-        };
-        let document = json!({
-            "apiVersion": "v1",
-            "kind": "Config",
-            "current-context": NAME,
-            "clusters": [{
-                "name": NAME,
-                "cluster": {
-                    "server": self.url,
-                    "certificate-authority-data": STANDARD.encode(&self.ca_pem),
-                },
-            }],
-            "users": [{ "name": NAME, "user": user }],
-            "contexts": [{ "name": NAME, "context": { "cluster": NAME, "user": NAME } }],
-        });
-        write_private(path, &format!("{document:#}\n"))
-    }
-
-    /// Reads the server URL of a kubeconfig's current context, whatever its credentials.
-    pub(crate) fn read_url(path: &Path) -> anyhow::Result<String> {
-        let document = parse(path)?;
-        let context = entry(&document, "context", &document["current-context"])?;
-        let cluster = entry(&document, "cluster", &context["cluster"])?;
-        let url = cluster["server"]
-            .as_str()
-            .context("the kubeconfig's cluster has no server")?;
-        Ok(url.to_owned())
-    }
-
-    /// Reads the current context of a kubeconfig, which must have a client certificate or a token.
-    pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
-        let document = parse(path)?;
-        let context = entry(&document, "context", &document["current-context"])?;
-        let cluster = entry(&document, "cluster", &context["cluster"])?;
-        let user = entry(&document, "user", &context["user"])?;
-        let directory = path.parent().unwrap_or(Path::new("."));
-        let url = cluster["server"]
-            .as_str()
-            .context("the kubeconfig's cluster has no server")?;
-        let credentials = if let Some(token) = user["token"].as_str() {
-            Credentials::Token(token.to_owned())
-        } else if let Some(certificate_pem) = read_pem(user, "client-certificate", directory)? {
-            Credentials::Certificate(Identity {
-                certificate_pem,
-                key_pem: read_pem(user, "client-key", directory)?.context("client-key")?,
-            })
-        } else {
-            bail!(
-                "{} has neither a token nor a client certificate (exec plugins and other methods are not supported)",
-                path.display()
-            );
-        };
-        let Some(ca_pem) = read_pem(cluster, "certificate-authority", directory)? else {
-            bail!(
-                "{} has no certificate-authority (system CAs are not supported)",
-                path.display()
-            );
-        };
-        Ok(Self {
-            url: url.to_owned(),
-            ca_pem,
-            credentials,
+/// Reads the current context of a kubeconfig, which must have a client certificate or a token.
+pub(crate) fn read(path: &Path) -> anyhow::Result<Connection> {
+    let document = parse(path)?;
+    let context = entry(&document, "context", &document["current-context"])?;
+    let cluster = entry(&document, "cluster", &context["cluster"])?;
+    let user = entry(&document, "user", &context["user"])?;
+    let directory = path.parent().unwrap_or(Path::new("."));
+    let url = cluster["server"]
+        .as_str()
+        .context("the kubeconfig's cluster has no server")?;
+    let credentials = if let Some(token) = user["token"].as_str() {
+        Credentials::Token(token.to_owned())
+    } else if let Some(certificate_pem) = read_pem(user, "client-certificate", directory)? {
+        Credentials::Certificate(Identity {
+            certificate_pem,
+            key_pem: read_pem(user, "client-key", directory)?.context("client-key")?,
         })
-    }
-}
-
-/// Writes a file that only its owner may read.
-pub(crate) fn write_private(path: &Path, text: &str) -> anyhow::Result<()> {
-    let mut options = File::options();
-    options.create(true).write(true).truncate(true).mode(0o600);
-    options
-        .open(path)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .with_context(|| path.display().to_string())
+    } else {
+        bail!(
+            "{} has neither a token nor a client certificate (exec plugins and other methods are not supported)",
+            path.display()
+        );
+    };
+    let Some(ca_pem) = read_pem(cluster, "certificate-authority", directory)? else {
+        bail!(
+            "{} has no certificate-authority (system CAs are not supported)",
+            path.display()
+        );
+    };
+    Ok(Connection {
+        url: url.to_owned(),
+        ca_pem,
+        credentials,
+    })
 }
 
 fn parse(path: &Path) -> anyhow::Result<Value> {
@@ -159,13 +97,13 @@ mod tests {
             certificate_pem: "certificate".into(),
             key_pem: "key".into(),
         };
-        let target = Target {
+        let target = Connection {
             url: "https://127.0.0.1:1".into(),
             ca_pem: "ca".into(),
             credentials: Credentials::Certificate(identity),
         };
-        target.write(&path).unwrap();
-        let read = Target::read(&path).unwrap();
+        target.write_kubeconfig(&path).unwrap();
+        let read = read(&path).unwrap();
         assert_eq!((read.url, read.ca_pem), (target.url, target.ca_pem));
         assert!(
             matches!(read.credentials, Credentials::Certificate(identity) if identity.key_pem == "key")
@@ -185,7 +123,7 @@ mod tests {
              users: [{name: me, user: {token: secret}}]\n",
         )
         .unwrap();
-        let read = Target::read(&path).unwrap();
+        let read = read(&path).unwrap();
         assert_eq!(read.ca_pem, "ca");
         assert!(matches!(read.credentials, Credentials::Token(token) if token == "secret"));
     }
@@ -202,7 +140,7 @@ mod tests {
                  users: [{{name: me, user: {user}}}]\n"
             );
             fs::write(&path, text).unwrap();
-            Target::read(&path).map(|_| ()).unwrap_err()
+            read(&path).map(|_| ()).unwrap_err()
         };
         let exec = read_error(
             "{server: 'https://[::1]:1', certificate-authority-data: YQ==}",

@@ -2,9 +2,8 @@
 //! kwok as child processes on loopback, with dedicated certificates and ports.
 //!
 //! `binary_source` selects an existing cluster, an envtest directory, or binaries that `go_build` builds once and
-//! stores in `binary_cache`. `local_supervisor` starts the binaries in one `process_group` (using `state_dir`,
-//! `component_flags` and `component_process`) and waits until they are ready. Tests use the result through
-//! `control_plane`. `ha_control_plane` adds further API servers and a `load_balancer`.
+//! stores in `binary_cache`. `local_supervisor` starts the binaries with the product's launcher, `kperf-launcher`. Tests
+//! use the result through `control_plane`. `ha_control_plane` adds further API servers and a `load_balancer`.
 //!
 //! ```no_run
 //! use kperf_control_plane::{ControlPlane, Options};
@@ -18,12 +17,8 @@
 
 mod binary_cache;
 mod binary_source;
-mod certificates;
 pub mod cli;
 mod client;
-mod component;
-mod component_flags;
-mod component_process;
 mod control_plane;
 mod fake_kubevirt;
 mod go_build;
@@ -33,17 +28,13 @@ mod kubeconfig;
 mod load_balancer;
 mod local_supervisor;
 mod options;
-mod process_group;
-mod state_dir;
-mod virtual_nodes;
 
-pub use binary_source::{ASSETS_VARIABLE, KUBECONFIG_VARIABLE, Programs, Source};
+pub use binary_source::{KUBECONFIG_VARIABLE, Source};
 pub use client::{ApiResponse, Client, StreamingResponse};
-pub use component::Component;
 pub use control_plane::ControlPlane;
 pub use go_build::GoModule;
 pub use ha_control_plane::{HaControlPlane, Route};
 pub use initial_objects::Seed;
+pub use kperf_launcher::{ASSETS_VARIABLE, Component, ProcessGroup, Programs};
 pub use local_supervisor::ApiServerReplica;
 pub use options::Options;
-pub use process_group::ProcessGroup;

@@ -1,25 +1,20 @@
 //! HAProxy in front of the API servers, with one port that balances connections and one that balances requests.
 
 use std::{
-    env, fs,
+    env,
     net::{Ipv4Addr, TcpStream},
-    path::PathBuf,
-    time::Instant,
+    path::{Path, PathBuf},
+    process::Command,
 };
 
-use anyhow::{Context as _, ensure};
-use kperf_test_support::Port;
+use anyhow::Context as _;
+use kperf_launcher::{Port, Process, write_private};
 
-use crate::{
-    Component,
-    component_process::Process,
-    kubeconfig::write_private,
-    local_supervisor::{LocalControlPlane, wait_until_ready},
-    state_dir::Files,
-};
+use crate::local_supervisor::LocalControlPlane;
 
+const PROGRAM: &str = "haproxy";
 const CONFIG_FILE: &str = "haproxy.cfg";
-/// The API servers' certificate, followed by its key.
+/// A certificate of the API servers' CA, followed by its key.
 const IDENTITY_FILE: &str = "haproxy.pem";
 
 /// HAProxy has no idle timeout here, so a client must detect a dead connection itself.
@@ -47,29 +42,28 @@ pub(crate) struct LoadBalancer {
 impl LoadBalancer {
     /// Starts HAProxy for the API servers on the ports `backends`, and waits until it listens.
     pub(crate) fn start(plane: &LocalControlPlane, backends: &[u16]) -> anyhow::Result<Self> {
-        let (files, directory) = (&plane.files, plane.files.directory());
+        let (launched, directory) = (&plane.launched, plane.launched.directory());
         let (tcp_port, http_port) = (Port::reserve()?, Port::reserve()?);
-        let identity = fs::read_to_string(files.server_certificate())?
-            + &fs::read_to_string(files.server_key())?;
+        let identity = launched.ca().issue_server()?;
+        let identity = identity.certificate_pem + &identity.key_pem;
         write_private(&directory.join(IDENTITY_FILE), &identity)?;
-        let config = config(files, &tcp_port, &http_port, backends);
+        let config = config(&plane.ca_file(), &tcp_port, &http_port, backends);
         write_private(&directory.join(CONFIG_FILE), &config)?;
 
-        let (program, arguments) = (find_program()?, ["-db", "-f", CONFIG_FILE]);
-        let mut process = Process::start(
-            Component::LoadBalancer,
-            &program,
-            &arguments,
-            directory,
-            &plane.group,
-        )?;
-        let deadline = Instant::now() + plane.options.startup_timeout;
-        // HAProxy binds this port last.
-        let is_listening = || TcpStream::connect((Ipv4Addr::LOCALHOST, http_port.number())).is_ok();
-        ensure!(
-            wait_until_ready(&mut process, deadline, is_listening)?,
-            "cannot start haproxy: its port was already in use"
-        );
+        let mut command = Command::new(find_program()?);
+        command
+            .args(["-db", "-f", CONFIG_FILE])
+            .current_dir(directory);
+        let log = launched.log_directory().join("haproxy.log");
+        let mut process = Process::start(PROGRAM, &mut command, &log, launched.group())?;
+        launched.wait(PROGRAM, &|| false, || {
+            if process.exit_status().is_none() {
+                // HAProxy binds this port last.
+                TcpStream::connect((Ipv4Addr::LOCALHOST, http_port.number()))?;
+            }
+            Ok(())
+        })?;
+        process.ensure_running()?;
         Ok(Self {
             _process: process,
             tcp_port,
@@ -82,7 +76,7 @@ impl LoadBalancer {
 fn find_program() -> anyhow::Result<PathBuf> {
     env::split_paths(&env::var_os("PATH").unwrap_or_default())
         .chain(["/usr/sbin".into()])
-        .map(|directory| directory.join(Component::LoadBalancer.program()))
+        .map(|directory| directory.join(PROGRAM))
         .find(|path| path.is_file())
         .context("`haproxy` is not installed; it is in the Debian package haproxy")
 }
@@ -91,13 +85,13 @@ fn find_program() -> anyhow::Result<PathBuf> {
 ///
 /// The requests of the peer program `openloop` have their own rotation. In a shared rotation, the order of two loads'
 /// requests would decide which load gets more of a hung server.
-fn config(files: &Files, tcp_port: &Port, http_port: &Port, backends: &[u16]) -> String {
+fn config(ca_file: &Path, tcp_port: &Port, http_port: &Port, backends: &[u16]) -> String {
     let (tcp_port, http_port) = (tcp_port.number(), http_port.number());
     let (mut tcp_servers, mut http_servers) = (String::new(), String::new());
     for port in backends {
         let server = format!(
             "  server api-{port} 127.0.0.1:{port} ca-file {}",
-            files.ca().display()
+            ca_file.display()
         );
         tcp_servers +=
             &format!("{server} check check-ssl check-alpn http/1.1 inter 2s fall 2 rise 1\n");

@@ -60,7 +60,7 @@ fn api_server_supports_rbac_etcd_pause_and_restart() {
         let pod = "/api/v1/namespaces/default/pods/unscheduled";
         assert_eq!(status(plane.client().unwrap(), pod), 200);
     }
-    assert_eq!(plane.exited(), None);
+    plane.ensure_running().unwrap();
     let log = plane.logs(Component::ApiServer).unwrap();
     assert!(log.contains("Version: v1."), "{log}");
     plane
