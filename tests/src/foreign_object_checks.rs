@@ -85,8 +85,12 @@ impl<'a> Neighbours<'a> {
     pub fn assert_short_runs_need_no_consent(&self) {
         let mut with_setup = profile(json!([change("patch", "own-$random(3)")]));
         with_setup["setup"] = json!([{"manifest": config_map("own-$index"), "count": 3}]);
+        let mut apply = change("apply", "settings-$unique");
+        apply["request"]["fieldManager"] = json!("tester");
         for (command, file) in [
             ("run --repeat=2", with_setup),
+            ("run", profile(json!([apply]))),
+            ("run --local --runners=2", profile(json!([apply]))),
             ("run --local --runners=2", profile(own_workflow())),
             ("run", kube_burner(&json!({"origin": "test"}))),
             ("run", operator("own-$index")),

@@ -13,3 +13,4 @@ pub mod request_body;
 pub(crate) mod run_id;
 pub(crate) mod run_start;
 pub(crate) mod test_data;
+pub mod upserts;

@@ -104,6 +104,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         }
     }
     let mut outcome = measurement.delete_runners(run, live);
+    outcome.add(label_upserts(run).unwrap_or_else(|error| run.failed_cleanup(&error)));
     let loads = LoadObjects {
         // Runners use it too, unless it is the default.
         field_manager: Some(field_managers::from_user_agent(
@@ -163,6 +164,25 @@ impl Run {
         let command = self.cleanup_command();
         CleanupOutcome::leftovers(format!("cannot clean up: {error}; run {command} to retry"))
     }
+}
+
+/// Labels the objects that the loads have created with an apply or an update, whether or not the run deletes them. A runner
+/// does this too, because its launcher does not know the names.
+fn label_upserts(run: &Run) -> Result<CleanupOutcome, ExitError> {
+    let mut outcome = CleanupOutcome::default();
+    if run.has_own_simulator() || run.ledger.upserts().is_empty() {
+        return Ok(outcome);
+    }
+    let (cluster, options) = (run.session()?.cluster(), run.job.cleanup);
+    let labelling = cleanup::label_upserts(cluster, &run.ledger, options.timeout);
+    for message in run.wait_for_cleanup(labelling)? {
+        outcome.add(if run.job.deletes_load_objects && !options.keep {
+            CleanupOutcome::leftovers(message)
+        } else {
+            CleanupOutcome::kept(message)
+        });
+    }
+    Ok(outcome)
 }
 
 /// Deletes the objects of the run's session and, if requested, those of the loads.

@@ -43,7 +43,7 @@ impl Run {
         }
         let ledger = self.ledger.snapshot();
         let kinds = &labelled_kinds(&ledger);
-        add_untracked(objects, kinds, Subject::Run, report);
+        add_untracked(objects, Subject::Run, report);
         if kinds.is_empty() {
             return;
         }
@@ -97,7 +97,7 @@ impl Run {
         confirm_collections(&ledger, report);
         if self.label_value().is_some() && run.parse::<RunId>().is_ok() {
             let kinds = &labelled_kinds(&ledger);
-            add_untracked(objects, kinds, Subject::Runner, report);
+            add_untracked(objects, Subject::Runner, report);
             add_collections(&ledger, report);
             if !kinds.is_empty() && !objects.is_deletion_requested {
                 add_created(
@@ -314,18 +314,13 @@ fn add_created(
     report.metrics.push(metric);
 }
 
-fn add_untracked(
-    objects: &LoadObjects,
-    kinds: &BTreeSet<String>,
-    subject: Subject,
-    report: &mut Report,
-) {
+fn add_untracked(objects: &LoadObjects, subject: Subject, report: &mut Report) {
     let mut add = |message| {
         report
             .findings
             .push(Finding::info(code::CLEANUP_UNTRACKED, message))
     };
-    let mut replaced = objects.replaced.intersection(kinds).peekable();
+    let mut replaced = objects.replaced.intersection(&objects.labelled).peekable();
     if replaced.peek().is_some() {
         add(format!(
             "the load updated {} without the run label; if it had created them, they are not tracked, so delete them yourself",
@@ -339,7 +334,7 @@ fn add_untracked(
             Subject::Runner => join(objects.untracked.iter()),
         };
         add(format!(
-            "not tracked: {created} that the load created with an apply, an update or a body other than JSON; \
+            "not tracked: {created} that the load created without the run label, such as with a body other than JSON; \
              `cleanup` cannot find them, so delete them yourself"
         ));
         let metric = Metric::new(metric::OBJECTS_UNTRACKED, count as f64, "count");

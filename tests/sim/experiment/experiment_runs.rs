@@ -152,7 +152,7 @@ fn objects_that_a_run_leaves_behind_are_reported() {
     let server = kperf.start_sim(&[OBJECTS]);
     let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: $verb-$run-$index, namespace: default}}";
     for (verb, flag, message) in [
-        ("apply", "--cleanup", "not tracked: up to 2 configmaps"),
+        ("apply", "--keep", "the load left 2 configmaps behind"),
         ("create", "--keep", "the load left 2 configmaps behind"),
     ] {
         let request = format!(

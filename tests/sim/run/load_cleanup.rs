@@ -112,21 +112,67 @@ fn cleanup_deletes_only_the_objects_that_a_third_party_generator_created() {
     assert_eq!(fixture.objects(MAPS).len(), 4);
     let remaining = finding(&report, "cleanup/remaining");
     assert!(
-        remaining.contains("left 2 configmaps behind"),
+        remaining.contains("left 3 configmaps behind"),
         "{remaining}"
     );
-    assert_eq!(metric(&report, "objects_remaining")["value"], 2.0);
+    assert_eq!(metric(&report, "objects_remaining")["value"], 3.0);
     assert_eq!(
         metric(&report, "objects_remaining")["labels"]["resource"],
         "configmaps"
     );
-    let untracked = finding(&report, "cleanup/untracked");
-    assert!(untracked.contains("up to 1 configmap "), "{untracked}");
+    assert_eq!(finding(&report, "cleanup/untracked"), "");
 
     fixture.clean_up(&report);
     let maps = fixture.objects(MAPS);
     let names: Vec<_> = maps.iter().map(|map| &map["metadata"]["name"]).collect();
-    assert_eq!(names, ["applied", "cm-0"]);
+    assert_eq!(names, ["cm-0"]);
+}
+
+const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/ns-0/leases";
+
+/// Writes a profile that applies or updates the Leases `lease-0` to `lease-2`, and creates `lease-0` for another user.
+fn prepare_upserts(fixture: &Fixture, verb: &str) {
+    let lease = |name| json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name, "namespace": "ns-0"}, "spec": {"holderIdentity": "load"}});
+    let created = fixture.client.post(LEASES, &lease("lease-0")).unwrap();
+    created.error_for_status().unwrap();
+    let specs = ["lease-0", "lease-1", "lease-2"].map(|name| {
+        json!({"total": 4, "client": 1, "conns": 1, "requests": [{"request": {"verb": verb, "manifest": lease(name)}}]})
+    });
+    let profile = json!({"version": 1, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+}
+
+#[test]
+fn deletes_only_the_objects_that_an_apply_or_an_update_created() {
+    for verb in ["apply", "update"] {
+        let fixture = Fixture::start();
+        prepare_upserts(&fixture, verb);
+        for flags in ["", "--runners 2 --local", "--keep"] {
+            let command = format!("run p.yaml --yes --namespace ns-0 {flags}");
+            let report = fixture.cli().run_json(command.trim_end());
+            assert_eq!(finding(&report, "cleanup/untracked"), "", "{verb} {flags}");
+            if flags == "--keep" {
+                assert_eq!(fixture.objects(LEASES).len(), 3, "{verb}");
+                fixture.clean_up(&report);
+            }
+            let leases = fixture.objects(LEASES);
+            assert_eq!(leases.len(), 1, "{verb} {flags}: {leases:?}");
+            assert_eq!(leases[0]["metadata"]["name"], "lease-0");
+            assert_eq!(leases[0]["metadata"]["labels"], Value::Null);
+        }
+    }
+}
+
+#[test]
+fn names_the_created_objects_that_cannot_be_labelled() {
+    for flags in ["", " --runners 1 --local"] {
+        let fixture = Fixture::with_faults("respond=403:patch:leases");
+        prepare_upserts(&fixture, "update");
+        let command = format!("run p.yaml --yes --namespace ns-0{flags}");
+        let output = fixture.cli().run(&command).assert_exit_code(7).text();
+        assert!(output.contains("ns-0/lease-1"), "{output}");
+        assert!(!output.contains("ns-0/lease-0,"), "{output}");
+    }
 }
 
 #[test]

@@ -7,6 +7,8 @@ use crate::api::{FIELD_MANAGER, json_accessors::array_items};
 
 /// The prefix of the annotations that name the other field managers of a run's loads, so that a later cleanup knows them.
 pub(crate) const MANAGER_ANNOTATION: &str = "kperf-host.io/field-manager-";
+/// The field manager that adds the run label to the objects of [upserts](super::upserts), and writes nothing else.
+pub(crate) const LABELLING_MANAGER: &str = "kperf-host-labeller";
 /// The API server truncates a user agent to this length.
 const MAX_MANAGER_CHARS: usize = 128;
 /// The length of the random suffix of a pod's name.
@@ -63,7 +65,7 @@ impl Creator {
             if labellers.peek().is_none() {
                 return Self::Unknown;
             }
-            labellers.any(is_own)
+            labellers.any(|entry| is_own(entry) || manager(entry) == LABELLING_MANAGER)
                 || entries(metadata).any(|entry| is_annotated(metadata, manager(entry)))
         } else if entries(metadata).next().is_none() {
             return Self::Unknown;
@@ -86,11 +88,11 @@ pub(crate) fn was_adopted(metadata: &Value) -> bool {
 }
 
 /// Omits the entries of subresources, which cannot create an object.
-pub(super) fn entries(metadata: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn entries(metadata: &Value) -> impl Iterator<Item = &Value> {
     array_items(&metadata["managedFields"]).filter(|entry| entry["subresource"].is_null())
 }
 
-fn manager(entry: &Value) -> &str {
+pub(crate) fn manager(entry: &Value) -> &str {
     entry["manager"].as_str().unwrap_or_default()
 }
 

@@ -7,7 +7,9 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 
-use super::{cleanup_scope::CleanupScope, grant::Grant, load_objects::Containers};
+use super::{
+    cleanup_scope::CleanupScope, grant::Grant, load_objects::Containers, upserts::Upserts,
+};
 use crate::api::Resource;
 
 /// The namespace of cluster-scoped objects, and of objects that may be in any namespace.
@@ -285,14 +287,15 @@ pub struct SharedLedger {
     /// The ledger, and the latest announcement.
     state: Mutex<(Ledger, CleanupScope)>,
     listener: Option<Listener>,
+    upserts: Mutex<Upserts>,
 }
 
 impl SharedLedger {
     /// No creation proceeds until `listener` returns.
     pub fn new(listener: Listener) -> Self {
         Self {
-            state: Mutex::default(),
             listener: Some(listener),
+            ..Self::default()
         }
     }
 
@@ -321,6 +324,11 @@ impl SharedLedger {
 
     pub fn snapshot(&self) -> Ledger {
         self.read().clone()
+    }
+
+    /// Locks the record of the objects that still lack the run label.
+    pub fn upserts(&self) -> MutexGuard<'_, Upserts> {
+        self.upserts.lock()
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Only a `POST` to a collection gets the run label, because it fails if the object exists. An update or an apply could
 //! put the label on another user's object, which the cleanup would then delete. The objects that these requests create
-//! are counted as untracked.
+//! are [labelled later](super::upserts).
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
@@ -22,7 +22,7 @@ const MAX_RESOURCES: usize = 256;
 const MAX_RESOURCE_BYTES: usize = 400;
 
 /// The objects of one resource in one namespace.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Collection {
     /// Derived from the path, so it has neither a kind nor verbs.
     pub resource: Arc<Resource>,
@@ -156,7 +156,9 @@ impl Containers {
 pub struct LoadObjects {
     /// Upper bound of the number of labelled objects that the server created.
     pub labelled_count: u64,
-    /// The resources of which objects were created without the run label, as far as they are known.
+    /// The resources of which objects were created by a request with the run label.
+    pub labelled: BTreeSet<String>,
+    /// The resources of which objects were created that the run cannot label, as far as they are known.
     pub untracked: BTreeSet<String>,
     /// Upper bound of the number of these objects.
     pub untracked_count: u64,

@@ -16,7 +16,7 @@ use super::{
 use crate::api::Resource;
 
 /// The value of [`CREATED_BY_LABEL`].
-const CREATED_BY_LOAD: &str = "load";
+pub(crate) const CREATED_BY_LOAD: &str = "load";
 
 #[derive(Deserialize)]
 struct Object<'a> {

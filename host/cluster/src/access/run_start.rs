@@ -10,7 +10,10 @@
 use serde_json::Value;
 
 use super::{
-    field_managers::{Creator, entries, is_default, owned_labels, owns_content, owns_run_label},
+    field_managers::{
+        Creator, LABELLING_MANAGER, entries, is_default, manager, owned_labels, owns_content,
+        owns_run_label,
+    },
     run_id::RunId,
 };
 use crate::api::{Resource, json_accessors::array_items};
@@ -129,9 +132,10 @@ pub(crate) fn was_labelled_later(metadata: &Value) -> bool {
             || (is_older && (found_labels || (owns_content(other) && !owns_content(labeller))))
     };
     !labellers.is_empty()
-        && labellers
-            .iter()
-            .all(|labeller| others.iter().any(|other| is_preceded(labeller, other)))
+        && labellers.iter().all(|labeller| {
+            manager(labeller) != LABELLING_MANAGER
+                && others.iter().any(|other| is_preceded(labeller, other))
+        })
 }
 
 #[cfg(test)]

@@ -148,6 +148,12 @@ impl PreparedRequest {
         self
     }
 
+    /// Replaces the field manager of a write that has no other parameters.
+    pub(crate) fn with_field_manager(mut self, manager: &str) -> Self {
+        self.query.clear();
+        self.with_query("fieldManager", manager)
+    }
+
     /// Returns the series name used in reports, such as `POST /api/v1/namespaces/:namespace/pods`.
     pub fn series(&self) -> &str {
         &self.series

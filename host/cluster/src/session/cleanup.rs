@@ -29,6 +29,7 @@ mod foreign_objects;
 mod gap;
 mod inventory;
 mod label_search;
+mod label_upserts;
 mod listed_object;
 mod listing;
 mod order;
@@ -56,6 +57,7 @@ pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};
 pub use gap::is_inaccessible;
 pub(super) use label_search::{discover, map_concurrently, review_permission};
+pub use label_upserts::label_upserts;
 pub(crate) use listed_object::{ListedObject, namespace_deletion_status};
 pub use terminating_namespaces::is_empty_behind_discovery;
 

@@ -1,4 +1,5 @@
-//! Adds the run label to the objects that a generator creates, and records their resources for the cleanup.
+//! Adds the run label to the objects that a generator creates, and records their resources for the cleanup. An apply or
+//! an update gets no label. Its object is recorded if the server has created it, and labelled after the measurement.
 //!
 //! A generator that only reads or deletes is not wrapped. The requests of a generator that only updates or patches are
 //! not inspected: the engine reports the rare response `201 Created`. A collection is recorded when a request has
@@ -19,6 +20,7 @@ use kperf_cluster::{
         ledger::{Creations, Writer},
         load_objects::{Collection, Effect, add_resource},
         request_body::{Labeller, with_field_manager},
+        upserts::{UpsertResult, UpsertTarget},
     },
     api::FIELD_MANAGER,
 };
@@ -54,6 +56,7 @@ pub(super) fn track(
         Ok(run) if creates => {
             let tracker = Tracker {
                 labeller: Labeller::new(&run),
+                run,
                 run_namespace: scope.default_namespace(),
                 field_manager: (gate.load_objects().field_manager.clone())
                     .filter(|manager| !field_managers::is_default(manager)),
@@ -76,6 +79,7 @@ struct TrackedSource {
 
 struct Tracker {
     labeller: Labeller,
+    run: RunId,
     run_namespace: String,
     /// The field manager that results from the load's user agent, unless it is a default.
     field_manager: Option<String>,
@@ -95,14 +99,18 @@ struct TemplateState {
     field_manager: Option<String>,
     /// Most requests repeat the path.
     latest: Option<InspectedPath>,
-    /// The collection of the latest untracked request, so that most requests take no lock.
+    /// The collection of the latest request without the label, so that most requests take no lock.
     recorded: Option<Collection>,
     /// The path of the latest request that created a labelled object, so that most responses are not parsed.
     created_path: Option<String>,
     /// The latest collection that was added to the cleanup scope, so that most requests take no lock.
     scope_collection: Option<Collection>,
+    /// The collection in which the latest apply or update has created an object.
+    upsert_collection: Option<Collection>,
     /// Whether any request had the run label.
     has_label: bool,
+    /// Whether any apply or update outside the run's namespaces may have lacked the run label.
+    has_unlabelled_upserts: bool,
     /// Numbers of requests that may create an object with and without the label, minus the objects counted so far.
     labelled: u64,
     untracked: u64,
@@ -131,6 +139,7 @@ impl TrackedSource {
                 // The template stands for all of its requests.
                 tracker.record_write(state, &effect, &template.body);
                 state.untracked = state.untracked.saturating_mul(u64::MAX);
+                state.has_unlabelled_upserts = state.method == Method::PUT;
             } else if let Effect::Create(collection) = &effect
                 && !tracker.labeller.is_labelled(&template.body)
                 && let Some(body) = tracker.labeller.label(&template.body, &collection.resource)
@@ -174,7 +183,9 @@ impl TemplateState {
             recorded: None,
             created_path: None,
             scope_collection: None,
+            upsert_collection: None,
             has_label: false,
+            has_unlabelled_upserts: false,
             labelled: 0,
             untracked: 0,
             untracked_resources: BTreeSet::new(),
@@ -221,6 +232,14 @@ impl Tracker {
         }
     }
 
+    /// Returns the field manager of a request, if a cleanup would not recognise it.
+    fn custom_manager(&self, state: &TemplateState, path: &str) -> Option<String> {
+        field_managers::from_path(path)
+            .or_else(|| state.field_manager.clone())
+            .or_else(|| self.field_manager.clone())
+            .filter(|manager| manager != FIELD_MANAGER)
+    }
+
     fn inspect_path(&self, state: &TemplateState, path: &[u8]) -> InspectedPath {
         let text = match path {
             [] => state.default_path.as_str().into(),
@@ -228,13 +247,7 @@ impl Tracker {
         };
         let effect = self.effect(&state.method, &text);
         let custom_manager = match effect {
-            Effect::Create(_) | Effect::Upsert(_) => {
-                let parameter = field_managers::from_path(&text);
-                let manager = (parameter.as_ref())
-                    .or(state.field_manager.as_ref())
-                    .or(self.field_manager.as_ref());
-                manager.filter(|manager| *manager != FIELD_MANAGER).cloned()
-            }
+            Effect::Create(_) | Effect::Upsert(_) => self.custom_manager(state, &text),
             Effect::None | Effect::Unknown => None,
         };
         InspectedPath {
@@ -284,25 +297,48 @@ impl Tracker {
         match effect {
             Effect::None | Effect::Create(_) => {}
             Effect::Unknown => state.untracked += 1,
+            Effect::Upsert(collection) if self.labeller.is_labelled(body) => {
+                state.add_request(collection, true);
+            }
             Effect::Upsert(collection) => {
-                let is_labelled = self.labeller.is_labelled(body);
-                // The deletion of the run's CRD needs no label.
-                if !is_labelled
-                    && self
-                        .gate
-                        .load_objects()
-                        .containers
-                        .defines(&collection.resource)
-                {
-                    return;
-                }
-                let is_first = state.untracked == 0 || state.recorded.as_ref() != Some(collection);
-                if state.method == Method::PUT && !is_labelled && is_first {
+                state.has_unlabelled_upserts = true;
+                if state.method == Method::PUT && state.recorded.as_ref() != Some(collection) {
+                    state.recorded = Some(collection.clone());
                     add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
                 }
-                state.add_request(collection, is_labelled);
             }
         }
+    }
+
+    /// Records the object of an apply or an update that may have created it. Returns false for any other request.
+    fn record_upsert(&self, state: &mut TemplateState, path: &str, result: UpsertResult) -> bool {
+        let name = ApiPath::parse(path).and_then(|path| path.name);
+        let (Effect::Upsert(collection), Some(name)) = (self.effect(&state.method, path), name)
+        else {
+            return false;
+        };
+        let is_created = result == UpsertResult::Created;
+        if is_created && state.upsert_collection.as_ref() != Some(&collection) {
+            self.record(&collection, Creations::Accepted);
+            state.upsert_collection = Some(collection.clone());
+        }
+        let resource = Arc::clone(&collection.resource);
+        let target = UpsertTarget {
+            run: self.run.clone(),
+            collection,
+            field_manager: self.custom_manager(state, path),
+        };
+        let is_recorded = self.gate.ledger().upserts().record(target, name, result);
+        if is_created {
+            let mut objects = self.gate.load_objects();
+            if is_recorded {
+                objects.labelled_count += 1;
+            } else {
+                objects.untracked_count += 1;
+                add_resource(&mut objects.untracked, resource);
+            }
+        }
+        true
     }
 
     /// Adds the collection of a request to the ledger. A prefetched request may never be sent, so this happens later
@@ -365,6 +401,7 @@ impl Tracker {
         );
         if is_certain {
             state.created_path = Some(path.to_owned());
+            add_resource(&mut self.gate.load_objects().labelled, &collection.resource);
         }
         true
     }
@@ -422,6 +459,13 @@ impl Source for TrackedSource {
         };
         let is_labelled =
             self.tracker.record_collection(state, path, is_certain) && state.labelled > 0;
+        let result = match is_certain {
+            true => UpsertResult::Created,
+            false => UpsertResult::Unknown,
+        };
+        if state.has_unlabelled_upserts && self.tracker.record_upsert(state, path, result) {
+            return;
+        }
         if !is_certain || (!is_labelled && state.untracked == 0) {
             return;
         }
