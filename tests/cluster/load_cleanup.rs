@@ -206,6 +206,38 @@ fn cleanup_without_controllers_removes_the_namespace_and_keeps_a_copy() {
     assert_eq!(object_names(client), before);
 }
 
+#[test]
+#[ignore = "needs a control plane"]
+fn cleanup_without_controllers_removes_protected_volumes_and_bound_pods() {
+    let plane = ControlPlane::start(Options::api_server().dedicated()).unwrap();
+    let client = plane.client().unwrap();
+    let cli = ClusterCli {
+        kperf: &kperf!(),
+        kubeconfig: &admin_kubeconfig(&plane),
+    };
+    let before = object_names(client);
+    let object = |kind, spec| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "own"}, "spec": spec});
+    let (modes, size) = (["ReadWriteOnce"], json!({"storage": "1Gi"}));
+    let volume = json!({"accessModes": modes, "capacity": size, "hostPath": {"path": "/data"}});
+    let claim = json!({"accessModes": modes, "resources": {"requests": size}});
+    let pod = json!({"nodeName": "missing", "containers": [{"name": "c", "image": "i"}]});
+    let claim = object("PersistentVolumeClaim", claim);
+    let profile = json!({
+        "version": 1,
+        "setup": [{"manifest": object("PersistentVolume", volume)}, {"manifest": object("Pod", pod)}],
+        "specs": [{"total": 1, "requests": [{"request": {"verb": "apply", "manifest": claim}}]}],
+    });
+    cli.kperf.write("p.yaml", &profile.to_string());
+    for command in ["run p.yaml", "run p.yaml --namespace default"] {
+        cli.run_json(&format!("{command} --cleanup-timeout 60s"));
+        for resource in ["persistentvolumes", "persistentvolumeclaims", "pods"] {
+            let list = client.get(&format!("/api/v1/{resource}")).unwrap().json();
+            assert_eq!(list["items"], json!([]), "{command}");
+        }
+        assert_eq!(object_names(client), before);
+    }
+}
+
 /// Returns the names of the namespaces, and of the ConfigMaps outside `kube-system`.
 fn object_names(client: &Client) -> Vec<Value> {
     let paths = [

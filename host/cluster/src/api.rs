@@ -123,10 +123,27 @@ impl Cluster {
         self.transport.json(&PreparedRequest::for_path(path)).await
     }
 
+    /// Returns whether kube-controller-manager has ever run. It creates a service account in every namespace, so a slow or
+    /// stopped controller manager has left one in `default`.
+    pub async fn has_controller_manager(&self) -> Result<bool, ApiFailure> {
+        let accounts = Resource {
+            version: "v1".to_owned(),
+            namespaced: true,
+            ..Resource::unresolved("", "serviceaccounts")
+        };
+        let scope = Scope::namespace("default").labels(server_warnings::MATCH_ALL);
+        Ok(!self.list_metadata(&accounts, &scope).await?.is_empty())
+    }
+
     /// Sends the request and returns the response body.
     pub async fn send(&self, prepared: &PreparedRequest) -> Result<Bytes, ApiFailure> {
         let (_, body) = self.transport.send(prepared, MAX_BODY_BYTES).await?;
         Ok(body)
+    }
+
+    /// Like [`Self::send`], without retries.
+    pub async fn send_once(&self, prepared: &PreparedRequest) -> Result<Bytes, ApiFailure> {
+        default_retry::disabled(self.send(prepared)).await
     }
 
     /// Like [`Self::send`], with the headers of the response.

@@ -20,6 +20,7 @@
 mod adoption;
 mod batch;
 mod content_search;
+mod controller_manager;
 mod count_objects;
 mod delete_loop;
 mod deletion;

@@ -76,3 +76,18 @@ async fn cleanup_empties_the_namespace_without_a_namespace_controller() {
     );
     assert_eq!(test.names("v1", "ConfigMap").await, ["cm-0"]);
 }
+
+#[tokio::test]
+async fn cleanup_leaves_the_namespace_to_a_slow_controller_manager() {
+    let test = TestCluster::start_plain().await;
+    set_up(&test, &[]).await;
+    let metadata = json!({"namespace": "default", "name": "default"});
+    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata});
+    create(&test, &account).await;
+    create(&test, &configmap("mine", "unlabelled")).await;
+    let cluster = with_frozen_namespace(&test, terminating(&Value::Null)).await;
+    let report = clean_up_within(Duration::from_secs(6), &test, &cluster, None).await;
+    assert_eq!(report.leftover_count, 1, "{report:?}");
+    let names = test.names("v1", "ConfigMap").await;
+    assert!(names.iter().any(|name| name == "unlabelled"), "{names:?}");
+}

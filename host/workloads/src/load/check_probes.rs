@@ -9,7 +9,7 @@ use std::{
 use bytes::Bytes;
 use http::Method;
 use kperf_cluster::{
-    api::{ApiFailure, Cluster, Code, PreparedRequest},
+    api::{ApiFailure, Cluster, Code, PreparedRequest, try_once},
     server_metrics::connection_times,
 };
 use kperf_generator::SharedInstances;
@@ -175,9 +175,18 @@ async fn probe(
     }
     // Some control planes, such as kcp, have no pods. An object of the set-up must exist.
     let may_be_missing = name(entry) == POD_ADMISSION || is_read_only;
+    // A retry would wait for a service account that no controller creates.
+    let is_final = name(entry) == POD_ADMISSION
+        && try_once(TIMEOUT, cluster.has_controller_manager()).await == Ok(Some(false));
     let mut response = Bytes::new();
     for request in requests {
-        response = match tokio::time::timeout(TIMEOUT, cluster.send(&request)).await {
+        let send = async {
+            match is_final {
+                true => cluster.send_once(&request).await,
+                false => cluster.send(&request).await,
+            }
+        };
+        response = match tokio::time::timeout(TIMEOUT, send).await {
             Ok(Err(failure))
                 if failure.is_denial() || failure.code == Code::NotFound && may_be_missing =>
             {

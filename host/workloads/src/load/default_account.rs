@@ -9,7 +9,7 @@ use kperf_run::Run;
 
 use super::phases::PreparedPhase;
 
-/// A control plane without kube-controller-manager never creates the account, and may accept pods without it.
+/// The user may lack the permission to find out that the cluster has no kube-controller-manager.
 const TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -26,6 +26,7 @@ pub fn wait_in_run(run: &Run, phases: &[PreparedPhase]) -> Result<(), ExitError>
 }
 
 /// Returns at once if the load creates no pods, if its namespace is not the run's own, or after any other error than 404.
+/// A control plane without kube-controller-manager never creates the account, and may accept pods without it.
 pub async fn wait(session: &Session, phases: &[PreparedPhase]) {
     let mut entries = phases.iter().flat_map(|phase| &phase.generators);
     let namespace = entries
@@ -35,11 +36,15 @@ pub async fn wait(session: &Session, phases: &[PreparedPhase]) {
         return;
     };
     let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/default");
+    let cluster = session.cluster();
+    let is_missing = || async {
+        let account = cluster.get_json(&path).await;
+        account.is_err_and(|failure| failure.code == Code::NotFound)
+    };
     let poll = async {
-        while let Err(failure) = session.cluster().get_json(&path).await
-            && failure.code == Code::NotFound
-            && session.sleep(POLL_INTERVAL).await.is_ok()
-        {}
+        if is_missing().await && cluster.has_controller_manager().await != Ok(false) {
+            while session.sleep(POLL_INTERVAL).await.is_ok() && is_missing().await {}
+        }
     };
     tokio::time::timeout(TIMEOUT, poll).await.ok();
 }

@@ -34,11 +34,24 @@ fn reads(kperf: &Kperf) -> Vec<u64> {
     Vec::from_iter(events.filter_map(|event| event["responseStatus"]["code"].as_u64()))
 }
 
+fn create_account(sim: &SimServer, namespace: &str) {
+    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+    let account =
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}});
+    let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts");
+    client
+        .post(&path, &account)
+        .unwrap()
+        .error_for_status()
+        .unwrap();
+}
+
 #[test]
 fn waits_until_the_account_exists() {
     let kperf = kperf!();
     let sim = prepare(&kperf, "Pod", &[]);
-    let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
+    // This account shows that the cluster has a controller manager.
+    create_account(&sim, "default");
     let mut run = kperf.start(&RUN);
     let namespace = kperf_tests::eventually("a read of the account", || {
         let stderr = run.stderr();
@@ -46,16 +59,10 @@ fn waits_until_the_account_exists() {
             .split("using namespace ")
             .nth(1)
             .and_then(|rest| rest.lines().next());
-        let namespace = namespace.filter(|_| !reads(&kperf).is_empty());
+        let namespace = namespace.filter(|_| reads(&kperf).len() > 1);
         namespace.map(str::to_owned).ok_or(stderr.clone())
     });
-    let account =
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "default"}});
-    let created = client.post(
-        &format!("/api/v1/namespaces/{namespace}/serviceaccounts"),
-        &account,
-    );
-    created.unwrap().error_for_status().unwrap();
+    create_account(&sim, &namespace);
     let _ = run.wait().assert_exit_code(0);
     let reads = reads(&kperf);
     assert_eq!((reads[0], reads.last()), (404, Some(&200)), "{reads:?}");
@@ -64,8 +71,10 @@ fn waits_until_the_account_exists() {
 #[test]
 fn starts_without_the_account() {
     let forbidden = ["--faults=respond=403:get:serviceaccounts"];
+    let unknown_controllers = ["--faults=respond=403:list:serviceaccounts"];
     for (kind, faults, expected_reads) in [
-        ("Pod", &[][..], 2..=usize::MAX),
+        ("Pod", &[][..], 1..=1),
+        ("Pod", &unknown_controllers, 2..=usize::MAX),
         ("Pod", &forbidden, 1..=1),
         ("ConfigMap", &[], 0..=0),
     ] {

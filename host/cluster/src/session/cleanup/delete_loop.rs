@@ -6,6 +6,7 @@ use tokio::time::Instant;
 
 use super::{
     CleanupProgress, CleanupReport, RunObjects,
+    controller_manager::ControllerManager,
     gap::Gap,
     inventory::{Inventory, Kind},
     label_search::{BACKOFF, discover, map_concurrently, retry_until},
@@ -36,6 +37,7 @@ pub(super) struct Sweep<P> {
     cleaner: Cleaner,
     inventory: Inventory,
     namespaces: TerminatingNamespaces,
+    controller_manager: ControllerManager,
     report: CleanupReport,
     on_progress: P,
 }
@@ -60,6 +62,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
             cleaner,
             inventory: Inventory::default(),
             namespaces: TerminatingNamespaces::default(),
+            controller_manager: ControllerManager::default(),
             report: CleanupReport::default(),
             on_progress,
         }
@@ -220,8 +223,8 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     tokio::time::sleep(delay).await;
                     self.retry_deletions().await;
                     let cleaner = self.cleaner.until(self.half_of_remaining_time());
-                    self.namespaces
-                        .replace_missing_controller(&cleaner, &mut self.inventory)
+                    self.controller_manager
+                        .replace_if_missing(&cleaner, &mut self.inventory)
                         .await;
                     self.poll().await;
                     is_search_current = false;

@@ -13,20 +13,21 @@ use crate::{
     api::json_accessors::{array_items, full_name, string_or_empty},
 };
 
-/// The finalizers of Kubernetes' own controllers, which need no object of the run. The domain is no indication, because
-/// installed controllers use `k8s.io` too, as those of Gateway API do.
-const BUILTIN_FINALIZERS: [&str; 12] = [
+/// The finalizers that kube-controller-manager removes.
+const CONTROLLER_MANAGER_FINALIZERS: [&str; 9] = [
     "orphan",
     "foregroundDeletion",
-    "kubernetes",
     "kubernetes.io/pv-controller",
     "kubernetes.io/pv-protection",
     "kubernetes.io/pvc-protection",
     "kubernetes.io/vac-protection",
     "batch.kubernetes.io/job-tracking",
-    "customresourcecleanup.apiextensions.k8s.io",
     "networking.k8s.io/service-cidr-finalizer",
     "resource.kubernetes.io/delete-protection",
+];
+const OTHER_BUILTIN_FINALIZERS: [&str; 3] = [
+    "kubernetes",
+    "customresourcecleanup.apiextensions.k8s.io",
     "service.kubernetes.io/load-balancer-cleanup",
 ];
 
@@ -47,6 +48,7 @@ pub(crate) struct ListedObject {
     resource_version: u64,
     /// Whether the object has the run label, so that a deletion by selector includes it.
     pub(super) is_selectable: bool,
+    pub(super) finalizers: Vec<String>,
     /// Whether a controller that is not part of Kubernetes must finalize the object.
     pub(super) has_finalizer: bool,
     pub(super) status: Status,
@@ -112,7 +114,8 @@ impl ListedObject {
             setup_position: position.and_then(|text| text.parse().ok()),
             resource_version: text("resourceVersion").parse().unwrap_or_default(),
             is_selectable: run.is_label_of(metadata),
-            has_finalizer: finalizers(metadata).any(|name| !BUILTIN_FINALIZERS.contains(&name)),
+            finalizers: finalizers(metadata).map(str::to_owned).collect(),
+            has_finalizer: !finalizers(metadata).all(is_builtin_finalizer),
             status: match metadata["deletionTimestamp"] {
                 Value::Null => Status::Due,
                 _ => Status::Terminating,
@@ -204,6 +207,16 @@ pub(super) fn owners_of_finalizer_objects(objects: &[&ListedObject]) -> HashSet<
         }
     }
     owners
+}
+
+pub(super) fn is_controller_manager_finalizer(name: &str) -> bool {
+    CONTROLLER_MANAGER_FINALIZERS.contains(&name)
+}
+
+/// Kubernetes' own controllers need no object of the run. The domain is no indication, because installed controllers use
+/// `k8s.io` too, as those of Gateway API do.
+fn is_builtin_finalizer(name: &str) -> bool {
+    is_controller_manager_finalizer(name) || OTHER_BUILTIN_FINALIZERS.contains(&name)
 }
 
 fn finalizers(parent: &Value) -> impl Iterator<Item = &str> {
