@@ -42,12 +42,20 @@ pub async fn delete(
         report.notes.clear();
     }
     print_cleanup_report(&report, run, live);
+    // The run may be a runner group itself.
+    let mut are_namespaces_deleted = true;
+    for namespace in &report.shared_namespaces {
+        are_namespaces_deleted &=
+            delete_group_namespace(cluster, run, namespace, timeout, live).await;
+    }
     let pools = match scope {
         Some(_) => DeletionOutcome::default(),
         None => delete_pools(cluster, run, timeout, live).await,
     };
-    let has_failed_deletions =
-        report.leftover_count > 0 || groups.has_leftovers || pools.has_leftovers;
+    let has_failed_deletions = report.leftover_count > 0
+        || !are_namespaces_deleted
+        || groups.has_leftovers
+        || pools.has_leftovers;
     DeletionOutcome {
         found_any: !report.deleted.is_empty() || groups.found_any || pools.found_any,
         has_leftovers: has_failed_deletions || has_errors,
@@ -112,12 +120,27 @@ async fn delete_groups(
         .await;
         print_cleanup_report(&report, &group.run, live);
         outcome.has_leftovers |= !report.is_complete();
-        if let Err(error) = delete_namespace(cluster, &group.namespace, timeout).await {
-            live.print_message(&format!("run {run}: {error}"));
-            outcome.has_leftovers = true;
-        }
+        outcome.has_leftovers |=
+            !delete_group_namespace(cluster, run, &group.namespace, timeout, live).await;
     }
     outcome
+}
+
+/// Deletes a namespace if it was created for runner groups and has none left. Returns false after an error.
+async fn delete_group_namespace(
+    cluster: &Cluster,
+    run: &RunId,
+    namespace: &str,
+    timeout: Duration,
+    live: &LiveView,
+) -> bool {
+    let result = delete_namespace(cluster, namespace, timeout).await;
+    match &result {
+        Ok(true) => live.print_message(&format!("run {run}: deleted namespace {namespace}")),
+        Ok(false) => {}
+        Err(error) => live.print_message(&format!("run {run}: {error}")),
+    }
+    result.is_ok()
 }
 
 /// Deletes the node pools that a run claimed. Call this after deleting the run's namespaces, whose pods run on the

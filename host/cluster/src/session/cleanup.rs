@@ -40,7 +40,11 @@ mod targets;
 mod terminating_namespaces;
 mod wave;
 
-use std::{collections::BTreeMap, fmt, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
 
 use tokio::time::Instant;
 
@@ -89,6 +93,8 @@ impl fmt::Display for LeftoverObject {
 pub struct CleanupReport {
     /// Number of deleted objects, by resource.
     pub deleted: BTreeMap<String, u64>,
+    /// The namespaces that the run did not create, and in which objects were deleted.
+    pub shared_namespaces: BTreeSet<String>,
     /// Objects that still exist, at most 100 per resource.
     pub leftovers: Vec<LeftoverObject>,
     /// Total number of objects that still exist.

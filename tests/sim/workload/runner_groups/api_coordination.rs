@@ -199,6 +199,8 @@ fn command_of_a_forced_exit_deletes_the_group_of_a_run_in_an_existing_namespace(
     let arguments: Vec<_> = command.split(' ').skip(1).collect();
     let _ = kperf.run(&arguments).assert_exit_code(0);
     kperf.assert_no_leftovers(server.kubeconfig(), None);
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    assert_eq!(client.get(NAMESPACE).unwrap().status, 404);
 }
 
 #[test]

@@ -60,6 +60,11 @@ pub(super) fn conclude(
                 .deleted
                 .insert(resource.clone(), kind.deleted.len() as u64);
         }
+        for (namespace, _) in kind.deleted.iter().filter_map(|name| name.split_once('/')) {
+            if !inventory.containers.namespaces.contains(namespace) {
+                report.shared_namespaces.insert(namespace.to_owned());
+            }
+        }
         report.leftover_count += objects.len() as u64;
         let named = objects.values().take(MAX_NAMED_OBJECTS);
         report
