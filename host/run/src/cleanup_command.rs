@@ -4,7 +4,8 @@ use std::fmt;
 
 use kperf_cluster::access::{
     cleanup_scope::CleanupScope,
-    ledger::{Creations, SharedLedger, WHOLE_CLUSTER},
+    ledger::{Creations, WHOLE_CLUSTER},
+    shared_ledger::SharedLedger,
 };
 
 use super::{Run, job::Job, signals, target::TargetChoice};

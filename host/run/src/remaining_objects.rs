@@ -78,10 +78,7 @@ impl Run {
         }
         if self.label_value().is_some()
             && !objects.is_deletion_requested
-            && self
-                .ledger
-                .snapshot()
-                .may_have_runner_objects(&objects.containers)
+            && objects.may_have_runner_objects(&self.ledger.snapshot())
         {
             live.print_message(&format!(
                 "the runners may have left objects behind; run {} to delete them",

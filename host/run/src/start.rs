@@ -12,7 +12,7 @@ use kperf_cluster::{
     access::{
         authorization_gate::{Access, Gate},
         grant::Grant,
-        ledger::SharedLedger,
+        shared_ledger::SharedLedger,
     },
     api::RetryPolicy,
 };

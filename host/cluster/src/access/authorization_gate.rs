@@ -7,8 +7,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
 
 use crate::access::{
-    grant::{Grant, Request, RequestClass, Verb, targets_namespaces, targets_secrets},
-    ledger::SharedLedger,
+    grant::{Grant, Request, RequestClass, Verb, is_review, targets_namespaces, targets_secrets},
     load_objects::LoadObjects,
     policy::{
         Caller, Denied, IMPERSONATE, Ownership, PRIVILEGED_NAMESPACE, Policy, authorize,
@@ -16,6 +15,7 @@ use crate::access::{
     },
     protected_metadata,
     run_id::RunId,
+    shared_ledger::SharedLedger,
 };
 use crate::api::{ApiFailure, Code};
 
@@ -354,15 +354,6 @@ impl Gate {
         let ownership = policy.ownership.as_mut();
         ownership.is_some_and(|ownership| ownership.namespaces.remove(namespace))
     }
-}
-
-/// Returns whether the request is a `SubjectAccessReview`, `TokenReview` or similar. Reviews use the verb `create` but
-/// store nothing.
-pub(crate) fn is_review(request: &Request<'_>) -> bool {
-    matches!(
-        request.group,
-        "authorization.k8s.io" | "authentication.k8s.io"
-    )
 }
 
 #[cfg(test)]

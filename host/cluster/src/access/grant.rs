@@ -159,6 +159,15 @@ pub(crate) fn targets_namespaces(request: &Request<'_>) -> bool {
     request.group.is_empty() && request.resource == "namespaces"
 }
 
+/// Returns whether the request is a `SubjectAccessReview`, `TokenReview` or similar. Reviews use the verb `create` but
+/// store nothing.
+pub(crate) fn is_review(request: &Request<'_>) -> bool {
+    matches!(
+        request.group,
+        "authorization.k8s.io" | "authentication.k8s.io"
+    )
+}
+
 pub(crate) fn targets_secrets(request: &Request<'_>) -> bool {
     request.group.is_empty() && request.resource == "secrets"
 }

@@ -3,13 +3,9 @@
 //! The session, the loads and the runners write to one ledger, and the cleanup reads it. A user who cannot search the whole
 //! cluster has no other way to find the objects, so a collection is recorded before its first creation is sent.
 
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
-use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
-
-use super::{
-    cleanup_scope::CleanupScope, grant::Grant, load_objects::Containers, upserts::Upserts,
-};
+use super::grant::Grant;
 use crate::api::Resource;
 
 /// The namespace of cluster-scoped objects, and of objects that may be in any namespace.
@@ -70,9 +66,9 @@ pub struct Ledger {
     wildcards: Vec<Grant>,
     has_too_many_kinds: bool,
     /// The number of runner groups that have not reported their collections.
-    missing_reports: u32,
+    pub(super) missing_reports: u32,
     /// Counts the changes.
-    revision: u64,
+    pub(super) revision: u64,
 }
 
 impl Ledger {
@@ -201,14 +197,6 @@ impl Ledger {
                 .any(|entry| entry.may_have_objects && entry.namespace == namespace)
     }
 
-    /// Returns whether runners may have objects outside the `containers`.
-    pub fn may_have_runner_objects(&self, containers: &Containers) -> bool {
-        self.has_unnamed_kinds()
-            || (self.entries_of(Writer::Runner)).any(|entry| {
-                entry.may_have_objects && !containers.contains(entry.resource, entry.namespace)
-            })
-    }
-
     /// Returns whether a runner has a grant that can create objects.
     pub(crate) fn has_runner_collections(&self) -> bool {
         self.entries_of(Writer::Runner).next().is_some() || !self.wildcards.is_empty()
@@ -277,65 +265,6 @@ fn advance(states: &mut BTreeMap<String, Creations>, key: &str, creations: Creat
         states.insert(key.to_owned(), creations);
     }
     is_advance
-}
-
-type Listener = Box<dyn Fn(&CleanupScope) + Send + Sync>;
-
-/// The ledger of a run in progress. It announces its changes, so that another process can clean up after a SIGKILL.
-#[derive(Default)]
-pub struct SharedLedger {
-    /// The ledger, and the latest announcement.
-    state: Mutex<(Ledger, CleanupScope)>,
-    listener: Option<Listener>,
-    upserts: Mutex<Upserts>,
-}
-
-impl SharedLedger {
-    /// No creation proceeds until `listener` returns.
-    pub fn new(listener: Listener) -> Self {
-        Self {
-            listener: Some(listener),
-            ..Self::default()
-        }
-    }
-
-    pub fn update(&self, change: impl FnOnce(&mut Ledger)) {
-        let (ledger, announced) = &mut *self.state.lock();
-        let (revision, missing_reports) = (ledger.revision, ledger.missing_reports);
-        change(ledger);
-        // A truncated scope includes the whole cluster, and only the reports of runners can reduce it.
-        let is_final = announced.is_truncated && ledger.missing_reports == missing_reports;
-        if let Some(listener) = &self.listener
-            && ledger.revision != revision
-            && !is_final
-        {
-            let scope = CleanupScope::of_run(ledger);
-            if scope != *announced {
-                listener(&scope);
-                *announced = scope;
-            }
-        }
-    }
-
-    /// Every creation of the run waits until the guard is dropped. Use [`Self::update`] for changes.
-    pub(crate) fn read(&self) -> MappedMutexGuard<'_, Ledger> {
-        MutexGuard::map(self.state.lock(), |(ledger, _)| ledger)
-    }
-
-    pub fn snapshot(&self) -> Ledger {
-        self.read().clone()
-    }
-
-    /// Locks the record of the objects that still lack the run label.
-    pub fn upserts(&self) -> MutexGuard<'_, Upserts> {
-        self.upserts.lock()
-    }
-}
-
-impl fmt::Debug for SharedLedger {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SharedLedger").finish_non_exhaustive()
-    }
 }
 
 #[cfg(test)]

@@ -10,9 +10,8 @@ use kperf_engine::request::ApiPath;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    authorization_gate::is_review,
-    grant::{RequestClass, Verb},
-    ledger::WHOLE_CLUSTER,
+    grant::{RequestClass, Verb, is_review},
+    ledger::{Ledger, WHOLE_CLUSTER, Writer},
 };
 use crate::api::{Resource, is_namespace_name, is_resource_name};
 
@@ -180,6 +179,16 @@ pub struct LoadObjects {
     pub is_deletion_requested: bool,
     /// Whether the deletion omits the objects of the runner group that has sent the loads, which have the run label too.
     pub keeps_runner_group: bool,
+}
+
+impl LoadObjects {
+    /// Returns whether runners may have objects outside the run's namespaces and CRDs.
+    pub fn may_have_runner_objects(&self, ledger: &Ledger) -> bool {
+        ledger.has_unnamed_kinds()
+            || ledger.entries_of(Writer::Runner).any(|entry| {
+                entry.may_have_objects && !self.containers.contains(entry.resource, entry.namespace)
+            })
+    }
 }
 
 /// Adds the name of a resource to a set, unless the set has reached its limit.

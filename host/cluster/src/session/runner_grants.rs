@@ -13,8 +13,7 @@ use super::{
 };
 use crate::{
     access::{
-        authorization_gate::is_review,
-        grant::{Grant, Request, Verb},
+        grant::{Grant, Request, Verb, is_review},
         ledger::{Creations, WHOLE_CLUSTER, Writer},
         load_objects::Collection,
     },

@@ -1,4 +1,7 @@
+use parking_lot::Mutex;
+
 use super::{Creations::*, Writer::*, *};
+use crate::access::{cleanup_scope::CleanupScope, shared_ledger::SharedLedger};
 
 fn resource(plural: &str) -> Arc<Resource> {
     Resource::unresolved("", plural).into()

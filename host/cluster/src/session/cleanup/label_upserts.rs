@@ -13,11 +13,12 @@ use super::{
 use crate::{
     access::{
         field_managers::{LABELLING_MANAGER, entries, is_default, manager},
-        ledger::{Creations, SharedLedger, Writer},
+        ledger::{Creations, Writer},
         load_objects::Collection,
         request_body::CREATED_BY_LOAD,
         run_id::{CREATED_BY_LABEL, RUN_LABEL},
         run_start::creation_second,
+        shared_ledger::SharedLedger,
         upserts::{UpsertResult, UpsertTarget},
     },
     api::{
