@@ -10,6 +10,7 @@ use workload::{label, namespaces};
 use crate::{
     file::{ClassEntry, Condition, Conditions, OperatorFile},
     goal::{self, Goal, Test},
+    mode::Mode,
     template::{self, Renderer, Template, identity},
     watch::{CheckId, Source, Sources},
 };
@@ -118,6 +119,21 @@ impl Class {
         entry: &ClassEntry,
         key: &dyn Fn(&str) -> String,
     ) -> Result<Self, Failure> {
+        let mut class = Self::parse(context, entry, key)?;
+        let namespace = namespaces::for_run(context);
+        class.manifest.resolve_kind(&namespace, context.dry_run)?;
+        for (key, child) in class.sources.iter().filter_map(Source::child) {
+            template::discover_namespaced(key, &child.kind(), context.dry_run)?;
+        }
+        Ok(class)
+    }
+
+    /// Like [`Self::new`], but does not look up the kinds in the cluster.
+    pub(crate) fn parse(
+        context: &RunContext,
+        entry: &ClassEntry,
+        key: &dyn Fn(&str) -> String,
+    ) -> Result<Self, Failure> {
         let namespace = namespaces::for_run(context);
         let renderer = Renderer {
             variables: Variables::new(entry.variables.clone(), &namespace, &context.run_id),
@@ -127,8 +143,7 @@ impl Class {
             },
             key,
         };
-        let mut manifest =
-            Template::load(entry.manifest.as_ref(), entry.file.as_deref(), &renderer)?;
+        let manifest = Template::load(entry.manifest.as_ref(), entry.file.as_deref(), &renderer)?;
         let mut sources = Sources::new(manifest.kind().kind);
         let milestones = milestones(entry, key, &mut sources)?;
         let failures = match &entry.failed {
@@ -153,10 +168,6 @@ impl Class {
             .as_ref()
             .map(|lifetime| lifetime.to_ns(&key("lifetime")))
             .transpose()?;
-        manifest.resolve_kind(&namespace, context.dry_run)?;
-        for (key, child) in sources.iter().filter_map(Source::child) {
-            template::discover_namespaced(key, &child.kind(), context.dry_run)?;
-        }
         Ok(Self {
             name: entry.name.clone(),
             shares: entry.shares.unwrap_or(1),
@@ -181,7 +192,7 @@ impl Class {
             self.kind.kind == other.kind.kind && self.kind.api_version == other.kind.api_version;
         if self.name == other.name {
             Some(format!("two classes have the name `{}`", self.name))
-        } else if self.lifetime_ns.is_some() != other.lifetime_ns.is_some() {
+        } else if self.mode() != other.mode() {
             Some(
                 "either all classes have a `lifetime`, or none; set a default at the top level"
                     .to_owned(),
@@ -194,6 +205,11 @@ impl Class {
         } else {
             None
         }
+    }
+
+    /// All classes of a file have the same mode.
+    pub(crate) fn mode(&self) -> Mode {
+        Mode::from_lifetime(self.lifetime_ns)
     }
 
     pub(crate) fn ready(&self) -> &WatchedGoal {

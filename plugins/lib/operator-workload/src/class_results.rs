@@ -10,6 +10,7 @@ use crate::{
     gauge::Gauge,
     latencies::Latencies,
     latency_trend::added_delay_seconds,
+    mode::Mode,
     names::{code, metric},
     object::{Object, Outcome, Write},
     problems::Problems,
@@ -106,11 +107,11 @@ impl<'a> ClassResults<'a> {
 
     pub(crate) fn on_sent(&mut self, id: u64, object: &Object) {
         self.backlog.value += 1;
-        self.existing.value += u64::from(object.write == Write::Create);
+        self.existing.value += u64::from(object.write() == Write::Create);
         if let Some(counts) = self
             .writes
-            .get_mut(&object.write)
-            .filter(|_| object.is_measured(object.write))
+            .get_mut(&object.write())
+            .filter(|_| object.is_measured(object.write()))
         {
             counts.sent += 1;
             counts.first_sent_ns.get_or_insert(object.sent_ns);
@@ -127,7 +128,7 @@ impl<'a> ClassResults<'a> {
         outcome: &Outcome,
         next: Option<Write>,
     ) {
-        let (write, was_sent) = (object.write, object.is_pending());
+        let (write, was_sent) = (object.write(), object.is_pending());
         let end = match outcome {
             Outcome::Reached(end) => Some(*end),
             _ => None,
@@ -240,7 +241,7 @@ impl<'a> ClassResults<'a> {
         let mut metrics = Vec::from(
             COUNTERS.map(|counter| (counter, self.count(counter) as f64, "objects", count_bound)),
         );
-        if self.class.lifetime_ns.is_some() {
+        if self.class.mode().has_steady_state() {
             metrics.push((
                 metric::OBJECTS_EXISTING,
                 self.existing.mean(start, end),
@@ -249,8 +250,8 @@ impl<'a> ClassResults<'a> {
             ));
         }
         // A timeout takes an object out of the backlog, although the controller has not finished it.
-        let has_timeouts =
-            self.class.lifetime_ns.is_some() && self.count(metric::OBJECTS_UNFINISHED) > 0;
+        let has_timeouts = self.class.mode().has_timeout_per_object()
+            && self.count(metric::OBJECTS_UNFINISHED) > 0;
         // An unobserved object stays in the backlog, although the controller has finished it.
         let has_unobserved = self.writes.values().any(|counts| counts.unobserved > 0);
         let backlog_bound = has_timeouts
@@ -325,7 +326,7 @@ impl<'a> ClassResults<'a> {
 
 /// Describes each write whose latency was still rising at the end, in a class or else in all classes together. `rate` is that of
 /// all arrivals.
-pub(crate) fn describe_growth(results: &[ClassResults<'_>], rate: f64) -> Vec<String> {
+pub(crate) fn describe_growth(results: &[ClassResults<'_>], mode: Mode, rate: f64) -> Vec<String> {
     let total: u64 = results
         .iter()
         .map(|results| results.planned(Write::Create))
@@ -346,13 +347,9 @@ pub(crate) fn describe_growth(results: &[ClassResults<'_>], rate: f64) -> Vec<St
             write.verb()
         ))
     };
-    // The deletes of a batch are too few to show a trend.
-    let is_flow = results
-        .iter()
-        .any(|results| results.class.lifetime_ns.is_some());
     let writes = Write::ALL
         .into_iter()
-        .filter(|write| *write != Write::Delete || is_flow);
+        .filter(|write| *write != Write::Delete || mode.measures_deletes_of_extension());
     let messages = writes.filter_map(|write| {
         let mut classes = results.iter();
         let of_class = classes.find_map(|class| {

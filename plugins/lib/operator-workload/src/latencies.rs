@@ -123,11 +123,11 @@ impl Latencies {
     }
 
     pub(crate) fn on_sent(&mut self, id: u64, object: &Object) {
-        for distribution in self.of_write(object.write) {
+        for distribution in self.of_write(object.write()) {
             distribution.has_started = true;
             distribution.pending.insert(id, object.sent_ns);
         }
-        if object.write == Write::Create {
+        if object.write() == Write::Create {
             self.unsettled.insert(id);
         }
     }
@@ -201,7 +201,7 @@ impl Latencies {
             let pending = distribution.pending.iter().map(|(id, &arrival_ns)| {
                 let start_ns = match (distribution.span, objects.get(id)) {
                     // A ready object is not late for a milestone that it has skipped.
-                    (Span::Milestones { .. }, Some(object)) if object.write != Write::Create => {
+                    (Span::Milestones { .. }, Some(object)) if object.write() != Write::Create => {
                         now_ns
                     }
                     (

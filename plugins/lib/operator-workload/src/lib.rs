@@ -6,6 +6,8 @@
 //!        controller_metrics, idle → report ← class_results (latencies, problems, gauges), timeline
 //! ```
 //!
+//! `mode` has the differences between batches and flows.
+//!
 //! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
 //! `docs/reference/operator.md` describes the results.
 
@@ -20,6 +22,7 @@ mod idle;
 mod latencies;
 mod latency_trend;
 mod measurement;
+mod mode;
 pub mod names;
 mod object;
 mod population;
@@ -40,7 +43,8 @@ use crate::{
     controller_metrics::Controller,
     idle::IdlePeriod,
     latency_trend::Extension,
-    measurement::SearchStep,
+    measurement::{Params, SearchStep},
+    mode::Mode,
     names::metric,
     object::Write,
     schedule::{Length, Mix, Pace, Plan},
@@ -66,6 +70,7 @@ pub struct OperatorWorkload {
     seed: u64,
     start_unix_us: u64,
     classes: Vec<Class>,
+    mode: Mode,
     plan: Plan,
     idle: Option<IdlePeriod>,
     timeout_ns: u64,
@@ -106,11 +111,13 @@ impl OperatorWorkload {
                 .iter()
                 .any(|name| thresholds::is_on(threshold, name))
         };
+        let classes = class::resolve(context, file)?;
         let workload = Self {
             run_id: context.run_id.clone(),
             seed: context.seed,
             start_unix_us: context.start_unix_us,
-            classes: class::resolve(context, file)?,
+            mode: classes.first().map_or(Mode::Batches, Class::mode),
+            classes,
             plan: Plan::from_file(file)?,
             idle: (file.idle.as_ref())
                 .map(|duration| IdlePeriod::new(duration, file.metrics.as_ref()))
@@ -123,7 +130,7 @@ impl OperatorWorkload {
             last_write: Write::Delete,
             keeps_objects: context.label(KEEP_LABEL).is_some(),
         };
-        if workload.idle.is_some() && workload.is_flow() {
+        if workload.idle.is_some() && workload.mode.has_steady_state() {
             let message = "cannot be combined with `lifetime`, because the objects must stay; measure the idle period in another run";
             return Err(Failure::invalid_config("idle", message));
         }
@@ -140,9 +147,8 @@ impl OperatorWorkload {
         }
     }
 
-    /// True if the objects proceed independently.
-    fn is_flow(&self) -> bool {
-        self.classes.iter().any(|class| class.lifetime_ns.is_some())
+    fn mix(&self) -> Mix {
+        Mix::new(self.classes.iter().map(|class| class.shares))
     }
 
     /// Selects the run's objects of a class.
@@ -153,8 +159,8 @@ impl OperatorWorkload {
 
     /// Checks the file for a run of its own.
     pub fn check_run(&self) -> Result<(), Failure> {
-        self.plan.check(self.is_flow())?;
-        let mix = Mix::new(self.classes.iter().map(|class| class.shares));
+        self.plan.check(self.mode)?;
+        let mix = self.mix();
         let existing: f64 = (self.classes.iter().enumerate())
             .filter_map(|(index, class)| {
                 Some(self.plan.peak_count(class.lifetime_ns?) as f64 * mix.ratio(index))
@@ -182,7 +188,11 @@ impl OperatorWorkload {
 
     /// Runs the file as written, and reports the results.
     pub fn measure(&self) -> Result<Measurement, Failure> {
-        measurement::run(self, &self.plan, None)
+        measurement::run(Params {
+            workload: self,
+            plan: &self.plan,
+            step: None,
+        })
     }
 
     pub fn measure_step(&self, step: &Step<'_>) -> Result<Measurement, Failure> {
@@ -196,19 +206,19 @@ impl OperatorWorkload {
             base_count: step.base_count,
             max_count: step.max_count,
         };
-        measurement::run(
-            self,
-            &plan,
-            Some(SearchStep {
+        measurement::run(Params {
+            workload: self,
+            plan: &plan,
+            step: Some(SearchStep {
                 name: step.name,
                 extension,
             }),
-        )
+        })
     }
 
     /// A flow has settled once its first objects are deleted.
     fn warm_up_seconds(&self, ready_seconds: f64) -> f64 {
-        let settled = if self.is_flow() {
+        let settled = if self.mode.has_steady_state() {
             self.lifetime_seconds() + ready_seconds
         } else {
             0.0
@@ -227,9 +237,14 @@ impl OperatorWorkload {
             step.count as f64 / step.rate,
             self.warm_up_seconds(step.ready_seconds),
         );
-        if self.is_flow() {
-            return warm_up + arrivals + self.lifetime_seconds();
+        match self.mode {
+            Mode::Batches => warm_up + self.batches_seconds(step, arrivals),
+            Mode::Flow => warm_up + arrivals + self.lifetime_seconds(),
         }
+    }
+
+    /// Returns the duration of all batches and of the idle period, if the creates take `arrivals` seconds.
+    fn batches_seconds(&self, step: &Step<'_>, arrivals: f64) -> f64 {
         let has_updates = self.classes.iter().any(|class| class.update.is_some());
         let deletes = if self.last_write == Write::Delete {
             step.base_count as f64 / step.rate
@@ -240,6 +255,6 @@ impl OperatorWorkload {
             .idle
             .as_ref()
             .map_or(0.0, |idle| idle.duration_ns as f64 / 1e9);
-        warm_up + arrivals * if has_updates { 2.0 } else { 1.0 } + deletes + idle
+        arrivals * if has_updates { 2.0 } else { 1.0 } + deletes + idle
     }
 }

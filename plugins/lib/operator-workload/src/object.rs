@@ -3,8 +3,15 @@
 //!
 //! ```text
 //! for each of create, update (optional) and delete:
-//!     Resting → Queued → InFlight → Waiting → an `Outcome`, and Resting before the next write
+//!
+//!             on_due          on_sent            on_response           on_event, or a timeout
+//!     Resting ──────→ Queued ───────→ InFlight ───────────→ Waiting ──────────────────────→ an `Outcome`
+//!        ↑                                                                                        │
+//!        └────────────────────────── rest_before, if there is a next_write ───────────────────────┘
 //! ```
+//!
+//! A new object starts at `Queued`. A write can also end early, for example if the server rejects it. The tests have a table of
+//! the transitions.
 
 use kperf_sdk::benchmark::cluster::WrittenObject;
 
@@ -43,7 +50,7 @@ impl Write {
 
 /// The progress of the object's current write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum State {
+enum State {
     /// The write waits for the end of the lifetime, or for the other objects of the batch.
     Resting,
     /// The write is due, but has not been sent.
@@ -59,6 +66,15 @@ pub(crate) struct EventTime {
     pub(crate) at_ns: u64,
     /// False if the watch was interrupted, so that the event may have happened earlier.
     pub(crate) is_exact: bool,
+}
+
+impl EventTime {
+    fn from_observation(observation: &Observation) -> Self {
+        Self {
+            at_ns: observation.event.received_ns,
+            is_exact: observation.event.exact,
+        }
+    }
 }
 
 /// How a write ends.
@@ -89,10 +105,10 @@ pub(crate) struct Object {
     pub(crate) name: String,
     /// Empty until the server has created the object.
     pub(crate) uid: String,
-    pub(crate) write: Write,
-    pub(crate) state: State,
+    write: Write,
+    state: State,
     /// This write and the later ones are not measured.
-    pub(crate) unmeasured_from: Option<Write>,
+    unmeasured_from: Option<Write>,
     /// When the create was sent; 0 before.
     pub(crate) created_ns: u64,
     /// When the current write was sent.
@@ -137,6 +153,20 @@ impl Object {
         }
     }
 
+    /// The current write or, while the object rests, the next write.
+    pub(crate) fn write(&self) -> Write {
+        self.write
+    }
+
+    pub(crate) fn is_resting(&self) -> bool {
+        self.state == State::Resting
+    }
+
+    /// True if the current write has succeeded, and the controller has yet to react.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.state == State::Waiting
+    }
+
     pub(crate) fn is_measured(&self, write: Write) -> bool {
         self.unmeasured_from.is_none_or(|first| write < first)
     }
@@ -148,7 +178,7 @@ impl Object {
 
     /// True if the object waits for the controller, and its timeout ends before this time.
     pub(crate) fn is_overdue_at(&self, time_ns: u64) -> bool {
-        self.state == State::Waiting
+        self.is_waiting()
             && self
                 .deadline_ns
                 .is_some_and(|deadline_ns| deadline_ns < time_ns)
@@ -162,6 +192,10 @@ impl Object {
             .rposition(Option::is_some)
             .filter(|_| self.write == Write::Create);
         last.map_or(0, |last| (last + 1).min(self.milestones.len() - 1))
+    }
+
+    pub(crate) fn on_due(&mut self) {
+        self.state = State::Queued;
     }
 
     pub(crate) fn on_sent(&mut self, sent_ns: u64) {
@@ -200,54 +234,80 @@ impl Object {
         None
     }
 
-    /// Must not be called while a write is in flight, because an event can overtake the response.
-    pub(crate) fn on_event(&mut self, class: &Class, observation: Observation) -> Option<Outcome> {
+    /// True if the event must not be passed to [`Self::on_event`] yet. An event can overtake the response to its write, and a live
+    /// event after the deadline must wait for the object's timeout.
+    pub(crate) fn must_defer(&self, observation: &Observation) -> bool {
         let event = &observation.event;
-        let stamp = EventTime {
-            at_ns: event.received_ns,
-            is_exact: event.exact,
-        };
-        let is_waiting_for = |write| self.state == State::Waiting && self.write == write;
-        let [is_creating, is_updating, is_deleting] = Write::ALL.map(is_waiting_for);
-        let is_after_write = stamp.at_ns >= self.sent_ns;
-        // The event of a child can follow that of its ready owner.
-        let was_ready = self.milestones.last().is_some_and(Option::is_some);
-        if is_creating || was_ready {
-            for (reached, milestone) in self.milestones.iter_mut().zip(&class.milestones) {
-                *reached = reached.or(observation
-                    .satisfies(milestone.watched.check_id)
-                    .then_some(stamp));
-            }
-        }
+        let is_too_late = event.exact && self.is_overdue_at(event.received_ns);
+        self.state == State::InFlight || is_too_late
+    }
+
+    pub(crate) fn on_event(&mut self, class: &Class, observation: Observation) -> Option<Outcome> {
         let is_reconciled = class
             .update
             .as_ref()
             .is_some_and(|update| self.track_update(class, update, &observation));
-        let event = &observation.event;
-        let is_gone = observation.source == OWN && event.deleted;
-        let failure = class
-            .failures
-            .iter()
-            .position(|failure| observation.satisfies(failure.check_id));
-        let outcome = match failure {
-            Some(index) if is_creating || is_updating => Some(Outcome::Failed(index)),
-            _ if is_gone && is_deleting && is_after_write => Some(Outcome::Reached(stamp)),
-            _ if is_creating && observation.satisfies(class.ready().check_id) && !is_gone => {
-                Some(Outcome::Reached(stamp))
-            }
-            _ if is_gone => Some(Outcome::Vanished),
-            _ if is_updating && is_reconciled && is_after_write => Some(Outcome::Reached(stamp)),
-            _ if is_updating && is_reconciled => Some(Outcome::HeldBeforeUpdate),
-            _ => None,
-        };
-        if is_creating && !matches!(outcome, Some(Outcome::Reached(_))) {
-            // A failure takes precedence over readiness in the same event.
-            self.milestones[class.milestones.len() - 1] = None;
-        }
+        let outcome = self.outcome(class, &observation, is_reconciled);
+        self.record_milestones(class, &observation, outcome.as_ref());
         self.latest
             .retain(|earlier| earlier.source != observation.source);
         self.latest.push(observation);
         outcome
+    }
+
+    /// Returns how an event ends the current write, if it does. The arms are in the order of their precedence.
+    fn outcome(
+        &self,
+        class: &Class,
+        observation: &Observation,
+        is_reconciled: bool,
+    ) -> Option<Outcome> {
+        let time = EventTime::from_observation(observation);
+        let is_after_write = time.at_ns >= self.sent_ns;
+        let is_gone = observation.source == OWN && observation.event.deleted;
+        let is_ready = observation.satisfies(class.ready().check_id);
+        let failure = class
+            .failures
+            .iter()
+            .position(|failure| observation.satisfies(failure.check_id));
+        match (self.state, self.write) {
+            (State::Waiting, Write::Create | Write::Update) if failure.is_some() => {
+                failure.map(Outcome::Failed)
+            }
+            (State::Waiting, Write::Delete) if is_gone && is_after_write => {
+                Some(Outcome::Reached(time))
+            }
+            _ if is_gone => Some(Outcome::Vanished),
+            (State::Waiting, Write::Create) if is_ready => Some(Outcome::Reached(time)),
+            (State::Waiting, Write::Update) if is_reconciled && is_after_write => {
+                Some(Outcome::Reached(time))
+            }
+            (State::Waiting, Write::Update) if is_reconciled => Some(Outcome::HeldBeforeUpdate),
+            _ => None,
+        }
+    }
+
+    fn record_milestones(
+        &mut self,
+        class: &Class,
+        observation: &Observation,
+        outcome: Option<&Outcome>,
+    ) {
+        let is_creating = self.is_waiting() && self.write == Write::Create;
+        // The event of a child can follow that of its ready owner.
+        let was_ready = self.milestones.last().is_some_and(Option::is_some);
+        if !is_creating && !was_ready {
+            return;
+        }
+        for (reached, milestone) in self.milestones.iter_mut().zip(&class.milestones) {
+            if observation.satisfies(milestone.watched.check_id) {
+                reached.get_or_insert(EventTime::from_observation(observation));
+            }
+        }
+        if is_creating && !matches!(outcome, Some(Outcome::Reached(_))) {
+            // A failure or a deletion takes precedence over readiness in the same event.
+            self.milestones[class.milestones.len() - 1] = None;
+        }
     }
 
     /// Returns true if the event shows a reconciled update.
@@ -300,4 +360,12 @@ impl Object {
             _ => Some(Write::Delete),
         }
     }
+
+    /// Ends the current write. `next` is the result of [`Self::next_write`].
+    pub(crate) fn rest_before(&mut self, next: Write) {
+        (self.write, self.state) = (next, State::Resting);
+    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -11,7 +11,7 @@ use crate::{
     class::{Class, UPDATED_LABEL},
     class_results::ClassResults,
     file::MAX_OBJECTS,
-    object::{Object, Outcome, State, Write},
+    object::{Object, Outcome, Write},
     schedule::{Pace, Plan, UNPACED_IN_FLIGHT},
     template::identity,
     watch::{Listing, OWN, Observation, Watch},
@@ -129,7 +129,7 @@ impl<'a> Population<'a> {
                 BulkOptions::rate(name, rate).in_flight(plan.clients())
             }
             (Write::Create, ..) => BulkOptions::scheduled(name).in_flight(plan.clients()),
-            _ if self.workload.is_flow() => {
+            _ if !self.workload.mode.paces_updates_and_deletes() => {
                 BulkOptions::unpaced(name, in_flight.max(plan.clients()))
             }
             (_, Pace::Unlimited, _) => BulkOptions::unpaced(name, in_flight),
@@ -188,8 +188,8 @@ impl<'a> Population<'a> {
     /// Queues this write of all objects that rest before it.
     pub(crate) fn release(&mut self, (write, is_measured): WriterKey) -> Result<(), Failure> {
         let is_due = |object: &Object| {
-            object.state == State::Resting
-                && object.write == write
+            object.is_resting()
+                && object.write() == write
                 && object.is_measured(write) == is_measured
         };
         self.select(is_due)
@@ -200,7 +200,7 @@ impl<'a> Population<'a> {
     /// Starts the timeout of all objects of a batch that wait for the controller.
     pub(crate) fn start_timeouts(&mut self) {
         let deadline_ns = run::now_ns().saturating_add(self.workload.timeout_ns);
-        for id in self.select(|object| object.state == State::Waiting) {
+        for id in self.select(Object::is_waiting) {
             self.set_deadline(id, Some(deadline_ns));
         }
     }
@@ -211,6 +211,17 @@ impl<'a> Population<'a> {
             self.results[object.class]
                 .latencies
                 .on_milestones(id, &object, true);
+        }
+    }
+
+    /// Records the milestones of the objects whose create has ended, because a measurement that ends early will see no others.
+    pub(crate) fn settle_milestones(&mut self) {
+        for (id, object) in &self.objects {
+            if object.write() != Write::Create {
+                self.results[object.class]
+                    .latencies
+                    .on_milestones(*id, object, true);
+            }
         }
     }
 
@@ -270,12 +281,11 @@ impl<'a> Population<'a> {
             .filter(|(deadline_ns, _)| *deadline_ns <= now_ns)
         {
             self.deadlines.pop_first();
-            match self.objects.get(&id).map(|object| object.state) {
-                Some(State::Resting) => {
-                    self.set_deadline(id, None);
-                    self.queue(id)?;
-                }
-                _ => _ = self.overdue.insert((deadline_ns, id)),
+            if self.objects.get(&id).is_some_and(Object::is_resting) {
+                self.set_deadline(id, None);
+                self.queue(id)?;
+            } else {
+                self.overdue.insert((deadline_ns, id));
             }
         }
         Ok(())
@@ -355,7 +365,7 @@ impl<'a> Population<'a> {
             object.on_sent(event.sent_ns);
             self.results[object.class].on_sent(id, object);
             self.creates_in_flight
-                .extend((object.write == Write::Create).then_some((id, event.sent_ns)));
+                .extend((object.write() == Write::Create).then_some((id, event.sent_ns)));
             return;
         };
         let class = &self.workload.classes[object.class];
@@ -370,7 +380,7 @@ impl<'a> Population<'a> {
         }
         match outcome {
             Some(outcome) => self.finish_write(id, &outcome),
-            None if self.workload.is_flow() => {
+            None if self.workload.mode.has_timeout_per_object() => {
                 let deadline_ns = event.sent_ns.saturating_add(self.workload.timeout_ns);
                 object.has_late_response = run::now_ns() > deadline_ns;
                 self.set_deadline(id, Some(deadline_ns));
@@ -390,12 +400,7 @@ impl<'a> Population<'a> {
         match id.and_then(|id| Some((id, self.objects.get_mut(&id)?))) {
             // Classes may watch the same children.
             Some((_, object)) if object.class != class => {}
-            // A live event after the deadline comes too late, and must wait for the object's timeout.
-            Some((_, object))
-                if object.state == State::InFlight
-                    || observation.event.exact
-                        && object.is_overdue_at(observation.event.received_ns) =>
-            {
+            Some((_, object)) if object.must_defer(&observation) => {
                 self.deferred.push((class, observation))
             }
             Some((id, object)) => match object.on_event(&self.workload.classes[class], observation)
@@ -433,7 +438,7 @@ impl<'a> Population<'a> {
             self.objects.remove(&id);
             return;
         };
-        (object.write, object.state) = (next, State::Resting);
+        object.rest_before(next);
         // An object that has failed or timed out goes at once, so that it releases its quota.
         let deadline_ns = class.lifetime_ns.map(|lifetime_ns| match (next, outcome) {
             (Write::Delete, Outcome::Reached(end)) if !self.is_aborted => {
@@ -459,14 +464,12 @@ impl<'a> Population<'a> {
     /// Only the deletes continue after an abort, because the next step needs an idle controller.
     fn abandon(&mut self) {
         let is_abandoned = |object: &Object| {
-            object.write != Write::Delete && matches!(object.state, State::Waiting | State::Resting)
+            object.write() != Write::Delete && (object.is_waiting() || object.is_resting())
         };
         for id in self.select(is_abandoned) {
             self.finish_write(id, &Outcome::Abandoned);
         }
-        for id in
-            self.select(|object| object.state == State::Resting && object.deadline_ns > Some(0))
-        {
+        for id in self.select(|object| object.is_resting() && object.deadline_ns > Some(0)) {
             self.set_deadline(id, Some(0));
         }
     }
@@ -476,10 +479,9 @@ impl<'a> Population<'a> {
             return Ok(());
         };
         let update = self.workload.classes[object.class].update.as_ref();
-        if object.write == Write::Update && update.is_some_and(|update| !update.is_measurable()) {
-            // In a flow, the first object may be ready before the controller has written any generation.
+        if object.write() == Write::Update && update.is_some_and(|update| !update.is_measurable()) {
             let now_ns = run::now_ns();
-            if self.workload.is_flow()
+            if self.workload.mode.waits_for_generation()
                 && now_ns < object.created_ns.saturating_add(self.workload.timeout_ns)
             {
                 self.set_deadline(id, Some(now_ns + GENERATION_RECHECK_NS));
@@ -488,8 +490,8 @@ impl<'a> Population<'a> {
             }
             return Ok(());
         }
-        object.state = State::Queued;
-        let key = (object.write, object.is_measured(object.write));
+        object.on_due();
+        let key = (object.write(), object.is_measured(object.write()));
         self.writer(key)?.due.push_back(id);
         Ok(())
     }
@@ -505,7 +507,7 @@ impl<'a> Population<'a> {
                 let class = &self.workload.classes[object.class];
                 let (kind, namespace, name) = (class.kind.clone(), &object.namespace, &object.name);
                 let operation = match &class.update {
-                    Some(update) if object.write == Write::Update => {
+                    Some(update) if object.write() == Write::Update => {
                         let mut patch = update.patch.render(object.index)?;
                         manifest::add_labels(&mut patch, [(UPDATED_LABEL, "true")]);
                         Operation::merge_patch(kind, namespace, name, &patch)

@@ -7,14 +7,14 @@ use crate::{
     OperatorWorkload,
     class::{Class, UpdateEnd},
     names::code,
-    schedule::{Length, Mix, Pace},
+    schedule::{Length, Pace},
     watch::Source,
 };
 
 impl OperatorWorkload {
     /// Lets the host check the grants and, in a dry run, the permissions and the quotas.
     pub fn declare_changes(&self, context: &RunContext) {
-        let mix = Mix::new(self.classes.iter().map(|class| class.shares));
+        let mix = self.mix();
         for (index, class) in self.classes.iter().enumerate() {
             if let Ok(manifest) = class.manifest.render(0) {
                 let namespace = manifest["metadata"]["namespace"].as_str();

@@ -88,7 +88,7 @@ impl Problems {
             Outcome::SameGeneration => (Cause::SameGeneration, String::new()),
             Outcome::HeldBeforeUpdate => (Cause::HeldBeforeUpdate, String::new()),
         };
-        let tally = self.0.entry((object.write, cause)).or_default();
+        let tally = self.0.entry((object.write(), cause)).or_default();
         tally.count += 1;
         tally.counter = outcome.counted_by();
         let key = state.replace(&object.name, "");
@@ -142,7 +142,7 @@ fn message(context: &Context<'_>, write: Write, cause: Cause, tally: &Tally) -> 
             )
         }
         (Cause::TimedOut(next), _) => {
-            let start = if class.lifetime_ns.is_some() {
+            let start = if class.mode().has_timeout_per_object() {
                 "their"
             } else {
                 "the last"

@@ -5,8 +5,9 @@ use std::{fmt, time::Duration};
 use kperf_formats::stages::{Stage, Stages};
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::file::{
-    Arrivals, Clients, DEFAULT_COUNT, DEFAULT_RATE, MAX_OBJECTS, MAX_RATE, OperatorFile,
+use crate::{
+    file::{Arrivals, Clients, DEFAULT_COUNT, DEFAULT_RATE, MAX_OBJECTS, MAX_RATE, OperatorFile},
+    mode::Mode,
 };
 
 /// The concurrency without a rate limit.
@@ -115,7 +116,7 @@ impl Plan {
     }
 
     /// Makes the checks that a search does not need, because it sets the rate and the length itself.
-    pub(crate) fn check(&self, is_flow: bool) -> Result<(), Failure> {
+    pub(crate) fn check(&self, mode: Mode) -> Result<(), Failure> {
         if self.is_poisson && matches!(self.pace, Pace::Unlimited) {
             return Err(Failure::invalid_config(
                 "arrivals",
@@ -131,7 +132,7 @@ impl Plan {
             (key, self.length),
             ("warmUp", Length::Nanos(self.warm_up_ns)),
         ] {
-            if !is_flow && self.expected_count(length) > MAX_OBJECTS {
+            if self.expected_count(length) > mode.max_arrivals() {
                 let message = format!(
                     "a batch has at most {MAX_OBJECTS} objects; create fewer, or set `lifetime`"
                 );

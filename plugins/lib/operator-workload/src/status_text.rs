@@ -67,7 +67,7 @@ pub(crate) fn shorten_conditions(json: &mut String) {
 pub(crate) fn unfinished(class: &Class, object: &Object) -> String {
     let own = |path| class.sources.field(latest(object, OWN)?, path);
     let name = &object.name;
-    match (object.write, &class.update) {
+    match (object.write(), &class.update) {
         (write, _) if object.has_late_response => format!(
             "the {} request for {name} alone took longer; check the API server and its webhooks, or raise `timeout`",
             write.verb()

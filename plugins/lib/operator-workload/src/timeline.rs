@@ -36,7 +36,7 @@ impl ObjectTimeline {
         for object in objects.values().filter(|object| object.is_pending()) {
             let milestone = object.next_milestone();
             *backlog
-                .entry((object.class, object.write, milestone))
+                .entry((object.class, object.write(), milestone))
                 .or_default() += 1;
         }
         for (index, class_results) in results.iter().enumerate() {
@@ -74,7 +74,7 @@ impl ObjectTimeline {
         };
         if results
             .iter()
-            .all(|results| results.class.lifetime_ns.is_some())
+            .all(|results| results.class.mode().has_steady_state())
         {
             let existing: u64 = results.iter().map(|results| results.existing.value).sum();
             self.push(OBJECTS, ("", "existing"), now, existing as f64);

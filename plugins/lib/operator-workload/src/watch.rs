@@ -205,6 +205,24 @@ impl Observation {
         Self { source: OWN, event }
     }
 
+    /// A live event of a measured object that satisfies only these checks. Every captured field has the value 1.
+    #[cfg(test)]
+    pub(crate) fn satisfying(check_ids: &[CheckId], received_ns: u64) -> Self {
+        const SLOTS: usize = 16;
+        let is_satisfied = |index| check_ids.iter().any(|check_id| check_id.check == index);
+        let event = ObjectEvent {
+            namespace: String::new(),
+            name: String::new(),
+            uid: "uid".to_owned(),
+            received_ns,
+            exact: true,
+            deleted: false,
+            satisfied: (0..SLOTS).map(is_satisfied).collect(),
+            captures: vec!["1".to_owned(); SLOTS],
+        };
+        Self { source: OWN, event }
+    }
+
     pub(crate) fn satisfies(&self, check_id: CheckId) -> bool {
         self.source == check_id.source && self.event.satisfied.get(check_id.check) == Some(&true)
     }
