@@ -6,19 +6,22 @@
 //! server_pressure (CPU, memory) ─────┘
 //! ```
 //!
-//! All times are means or sums, because percentiles do not add up. `events` reports what a breakdown cannot show, and
+//! All times are means or sums, because percentiles do not add up. `findings` lists what a breakdown cannot show, and
 //! `impact` decides whether a load was degraded at all. `stage` has the details of the API server's own time.
 //! With several API servers, `load_shares` determines where the load went, and `instances` names an unhealthy server.
 
 mod breakdown;
 mod cause;
 mod client_totals;
+mod completeness;
 mod component_times;
-mod events;
 mod explanation;
+mod findings;
 mod impact;
 mod instances;
 mod load_shares;
+mod rejections;
+mod restarts;
 mod server_pressure;
 mod server_time;
 mod stage;
