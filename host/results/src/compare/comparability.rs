@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_report::{Finding, Phase, Report, Severity};
+use kperf_report::{Finding, Phase, Report};
 use run_result::experiment::Bound;
 
 use super::{
@@ -49,111 +49,185 @@ const MAX_REQUEST_TYPES: usize = 5;
 /// Environment entries that describe the machine and the target.
 const ENVIRONMENT_KEYS: [&str; 4] = ["target", "cores", "arch", "kernel"];
 
-/// The values of each setting or environment entry, before and after the change.
-type Conditions = BTreeMap<String, [BTreeSet<String>; 2]>;
+/// The name and the value of a condition of one run.
+type Condition = (String, String);
+
+/// The values that a condition has in the runs of each side.
+#[derive(Default)]
+struct Values {
+    before: BTreeSet<String>,
+    after: BTreeSet<String>,
+}
 
 /// Returns findings about conditions that differ between runs.
 pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
-    let (mut settings, mut environment) = (Conditions::new(), Conditions::new());
     let benchmark_keys: BTreeSet<&str> = before
         .iter()
         .chain(after)
         .flat_map(|report| benchmark_settings(report).into_keys())
         .collect();
-    for (side, reports) in [before, after].into_iter().enumerate() {
-        for report in reports {
-            for (phase, load) in loads(report) {
-                for name in SETTINGS {
-                    let value = load.setting(name).unwrap_or("none");
-                    record(&mut settings, format!("{name} of {phase}"), side, value);
-                }
-                let key = format!("requests of {phase}");
-                record(&mut settings, key, side, &request_types(load));
-            }
-            let values = benchmark_settings(report);
-            // A report without any benchmark settings does not show that they differ.
-            for key in benchmark_keys.iter().filter(|_| !values.is_empty()) {
-                let value = values.get(key).unwrap_or(&"none");
-                record(&mut settings, (*key).to_owned(), side, value);
-            }
-            for (key, value) in &report.environment {
-                if let Some(name) = key.strip_prefix(VARIABLE_PREFIX) {
-                    record(&mut settings, format!("variable {name}"), side, value);
-                }
-            }
-            for peak in observations(report, &[])
-                .iter()
-                .filter(|observation| observation.measure == Measure::Memory)
-            {
-                let value = match peak.bound {
-                    Some(Bound::AtLeast) => "a lower bound",
-                    Some(_) => "inexact",
-                    None => "fully sampled",
-                };
-                record(&mut settings, peak.measure.title(&peak.name), side, value);
-            }
-            if let Some(Capacity { unit, .. }) = Capacity::from_report(report) {
-                record(
-                    &mut settings,
-                    "the unit of the capacity".to_owned(),
-                    side,
-                    unit,
-                );
-            }
-            let components = measured_components(report);
-            record(
-                &mut settings,
-                "the set of measured components".to_owned(),
-                side,
-                &components,
-            );
-            for (name, value) in server_configuration(report) {
-                record(&mut environment, name, side, value);
-            }
-            for name in ENVIRONMENT_KEYS {
-                let value = report.environment.get(name);
-                let value = match name {
-                    // Runners reach the built-in simulator through a new temporary kubeconfig in each run.
-                    "target" if report.is_simulated() => "the simulator",
-                    _ => value.map_or("unknown", String::as_str),
-                };
-                record(&mut environment, name.to_owned(), side, value);
-            }
-            let plugins = report
-                .plugins
-                .iter()
-                .filter(|plugin| plugin.world != "exporter");
-            let names: BTreeSet<&str> = plugins.map(|plugin| plugin.name.as_str()).collect();
-            let names: Vec<&str> = names.into_iter().collect();
-            record(&mut settings, "plugins".to_owned(), side, &names.join(", "));
-            for plugin in &report.plugins {
-                let version: String = plugin.sha256.chars().take(8).collect();
-                record(
-                    &mut environment,
-                    format!("plugin {}", plugin.name),
-                    side,
-                    &version,
-                );
-            }
-            let version = &report.host_version;
-            record(&mut environment, "kperf-host".to_owned(), side, version);
-        }
+    let settings = describe_differences(before, after, |report| {
+        [
+            load_conditions(report),
+            benchmark_conditions(report, &benchmark_keys),
+            variable_conditions(report),
+            measurement_conditions(report),
+            vec![("plugins".to_owned(), workload_plugins(report))],
+        ]
+        .concat()
+    });
+    let environment = describe_differences(before, after, |report| {
+        [
+            server_conditions(report),
+            machine_conditions(report),
+            version_conditions(report),
+        ]
+        .concat()
+    });
+    let findings = [
+        settings.map(|message| Finding::warning(code::COMPARE_SETTINGS, message)),
+        environment.map(|message| Finding::info(code::COMPARE_CONDITIONS, message)),
+    ];
+    findings.into_iter().flatten().collect()
+}
+
+/// Returns a message that lists the differing conditions, if there are any.
+fn describe_differences(
+    before: &[&Report],
+    after: &[&Report],
+    conditions: impl Fn(&Report) -> Vec<Condition>,
+) -> Option<String> {
+    let mut values = BTreeMap::<String, Values>::new();
+    for (name, value) in before.iter().flat_map(|report| conditions(report)) {
+        values.entry(name).or_default().before.insert(value);
     }
-    let mut findings = Vec::new();
-    for (conditions, severity, code) in [
-        (&settings, Severity::Warning, code::COMPARE_SETTINGS),
-        (&environment, Severity::Info, code::COMPARE_CONDITIONS),
-    ] {
-        let differing: Vec<String> = conditions
-            .iter()
-            .filter_map(|(name, sides)| describe_difference(name, sides))
-            .collect();
-        if !differing.is_empty() {
-            let message = format!("run conditions differ: {}", differing.join("; "));
-            findings.push(Finding::with_severity(severity, code, message));
-        }
+    for (name, value) in after.iter().flat_map(|report| conditions(report)) {
+        values.entry(name).or_default().after.insert(value);
     }
-    findings
+    let differing: Vec<String> = values
+        .iter()
+        .filter(|(_, values)| values.differ())
+        .map(|(name, values)| values.describe(name))
+        .collect();
+    (!differing.is_empty()).then(|| format!("run conditions differ: {}", differing.join("; ")))
+}
+
+impl Values {
+    /// True if both sides record the condition, and not all runs have the same value.
+    fn differ(&self) -> bool {
+        let is_recorded = !self.before.is_empty() && !self.after.is_empty();
+        is_recorded && self.before.union(&self.after).count() > 1
+    }
+
+    fn describe(&self, name: &str) -> String {
+        let [before, after] = [&self.before, &self.after]
+            .map(|values| Vec::from_iter(values.iter().map(String::as_str)).join(" and "));
+        format!("{name} was {before} before and {after} after")
+    }
+}
+
+/// The settings and the request types of each load.
+fn load_conditions(report: &Report) -> Vec<Condition> {
+    let mut conditions = Vec::new();
+    for (phase, load) in loads(report) {
+        for name in SETTINGS {
+            let value = load.setting(name).unwrap_or("none");
+            conditions.push((format!("{name} of {phase}"), value.to_owned()));
+        }
+        conditions.push((format!("requests of {phase}"), request_types(load)));
+    }
+    conditions
+}
+
+/// `keys` has the benchmark settings of all compared runs.
+fn benchmark_conditions(report: &Report, keys: &BTreeSet<&str>) -> Vec<Condition> {
+    let settings = benchmark_settings(report);
+    // A report without any benchmark settings does not show that they differ.
+    if settings.is_empty() {
+        return Vec::new();
+    }
+    let value = |key: &str| settings.get(key).copied().unwrap_or("none").to_owned();
+    keys.iter()
+        .map(|&key| (key.to_owned(), value(key)))
+        .collect()
+}
+
+fn variable_conditions(report: &Report) -> Vec<Condition> {
+    let variables = report.environment.iter().filter_map(|(key, value)| {
+        let name = key.strip_prefix(VARIABLE_PREFIX)?;
+        Some((format!("variable {name}"), value.clone()))
+    });
+    variables.collect()
+}
+
+/// How the run was measured: the sampling of memory peaks, the unit of a capacity, and the observed components.
+fn measurement_conditions(report: &Report) -> Vec<Condition> {
+    let mut conditions = Vec::new();
+    for peak in observations(report, &[])
+        .iter()
+        .filter(|observation| observation.measure == Measure::Memory)
+    {
+        let sampling = match peak.bound {
+            Some(Bound::AtLeast) => "a lower bound",
+            Some(_) => "inexact",
+            None => "fully sampled",
+        };
+        conditions.push((peak.measure.title(&peak.name), sampling.to_owned()));
+    }
+    if let Some(Capacity { unit, .. }) = Capacity::from_report(report) {
+        conditions.push(("the unit of the capacity".to_owned(), unit.to_owned()));
+    }
+    let components = measured_components(report);
+    conditions.push(("the set of measured components".to_owned(), components));
+    conditions
+}
+
+/// The names of all plugins except the exporters.
+fn workload_plugins(report: &Report) -> String {
+    let names: BTreeSet<&str> = (report.plugins.iter())
+        .filter(|plugin| plugin.world != "exporter")
+        .map(|plugin| plugin.name.as_str())
+        .collect();
+    Vec::from_iter(names).join(", ")
+}
+
+/// The version and the feature gates, as far as the run could read them.
+fn server_conditions(report: &Report) -> Vec<Condition> {
+    let items = |key: &str| {
+        let entry = report.environment.get(key).into_iter();
+        entry.flat_map(|list| list.split(',')).map(str::trim)
+    };
+    let versions = items(VERSION_KEY).map(|version| ("Kubernetes".to_owned(), version.to_owned()));
+    let gates = items(FEATURE_GATES_KEY)
+        .filter_map(|gate| gate.split_once('='))
+        .map(|(name, value)| (format!("feature gate {name}"), value.to_owned()));
+    versions.chain(gates).collect()
+}
+
+/// The machine and the target.
+fn machine_conditions(report: &Report) -> Vec<Condition> {
+    let conditions = ENVIRONMENT_KEYS.map(|name| {
+        let value = match name {
+            // Runners reach the built-in simulator through a new temporary kubeconfig in each run.
+            "target" if report.is_simulated() => "the simulator",
+            _ => report
+                .environment
+                .get(name)
+                .map_or("unknown", String::as_str),
+        };
+        (name.to_owned(), value.to_owned())
+    });
+    conditions.into()
+}
+
+/// The versions of the plugins and of kperf-host.
+fn version_conditions(report: &Report) -> Vec<Condition> {
+    let plugins = report.plugins.iter().map(|plugin| {
+        let digest = plugin.sha256.chars().take(8).collect();
+        (format!("plugin {}", plugin.name), digest)
+    });
+    let host = ("kperf-host".to_owned(), report.host_version.clone());
+    plugins.chain([host]).collect()
 }
 
 /// Detects runs that offered a load at different intensities, unless an experiment has varied that setting. A lighter
@@ -222,17 +296,6 @@ fn measured_components(report: &Report) -> String {
     format!("[{}]", Vec::from_iter(names).join(", "))
 }
 
-/// The version and the feature gates, as far as the run could read them.
-fn server_configuration(report: &Report) -> impl Iterator<Item = (String, &str)> {
-    let items = |key: &str| {
-        let entry = report.environment.get(key).into_iter();
-        entry.flat_map(|list| list.split(',')).map(str::trim)
-    };
-    let versions = items(VERSION_KEY).map(|version| ("Kubernetes".to_owned(), version));
-    let gates = items(FEATURE_GATES_KEY).filter_map(|gate| gate.split_once('='));
-    versions.chain(gates.map(|(name, value)| (format!("feature gate {name}"), value)))
-}
-
 fn benchmark_settings(report: &Report) -> BTreeMap<&str, &str> {
     report
         .environment
@@ -266,25 +329,4 @@ pub(super) fn check_interleaved(before: &[&Report], after: &[&Report]) -> Option
         let message = "the runs were not interleaved, so drift in the environment can look like a regression or an improvement; alternate the before and after runs";
         Finding::info(code::COMPARE_NOT_IN_TURNS, message)
     })
-}
-
-fn record(conditions: &mut Conditions, name: String, side: usize, value: &str) {
-    if let Some(values) = conditions.entry(name).or_default().get_mut(side) {
-        values.insert(value.to_owned());
-    }
-}
-
-fn describe_difference(name: &str, [before, after]: &[BTreeSet<String>; 2]) -> Option<String> {
-    if before == after && before.len() == 1 || before.is_empty() || after.is_empty() {
-        return None;
-    }
-    let join = |values: &BTreeSet<String>| {
-        let values: Vec<&str> = values.iter().map(String::as_str).collect();
-        values.join(" and ")
-    };
-    Some(format!(
-        "{name} was {} before and {} after",
-        join(before),
-        join(after)
-    ))
 }
