@@ -47,11 +47,32 @@ impl ObjectProgress<'_> {
     }
 }
 
-/// True if `slow` objects decide the quantile `q`: they are more than lie above its rank among all `planned` objects, or
-/// significantly too many among the `started` objects.
-fn decides_quantile(q: f64, slow: f64, started: f64, planned: f64) -> bool {
-    let rank = (q * planned).ceil();
-    slow > planned - rank || exceeds_significantly(slow, started, 1.0 - q)
+/// The objects on which an early failure is based.
+#[derive(Clone, Copy)]
+struct ObjectCounts {
+    started: f64,
+    /// The final number, which includes `started`.
+    planned: f64,
+}
+
+impl ObjectCounts {
+    fn new(started: u64, planned: u64) -> Self {
+        Self {
+            started: started as f64,
+            planned: planned.max(started) as f64,
+        }
+    }
+
+    /// True if `slow` objects above the limit decide that the quantile `q` fails, either certainly or significantly.
+    ///
+    /// The quantile is the latency at the rank `ceil(q × planned)`, so only the objects above that rank may exceed the limit. For
+    /// example, the p99 of 1,000 objects is the 990th latency. Ten slow objects are tolerated, but with eleven the threshold
+    /// fails, however fast the remaining objects are.
+    fn quantile_fails(self, q: f64, slow: f64) -> bool {
+        let rank = (q * self.planned).ceil();
+        let tolerated = self.planned - rank;
+        slow > tolerated || exceeds_significantly(slow, self.started, 1.0 - q)
+    }
 }
 
 impl ThresholdSpec {
@@ -61,13 +82,13 @@ impl ThresholdSpec {
             .or_else(|| self.failure_by_unfinished(progress))
     }
 
+    /// An object that has failed or timed out exceeds any limit.
     fn failure_by_unfinished(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
-        let unfinished = progress.unfinished as f64;
-        let started = progress.times.len() as f64 + unfinished;
-        let planned = started.max(progress.planned as f64);
+        let unfinished = progress.unfinished;
+        let counts = ObjectCounts::new(progress.times.len() + unfinished, progress.planned);
         let is_decided = match self.statistic {
-            Statistic::Quantile(q) => decides_quantile(q, unfinished, started, planned),
-            _ => unfinished > 0.0,
+            Statistic::Quantile(q) => counts.quantile_fails(q, unfinished as f64),
+            _ => unfinished > 0,
         };
         if !is_decided {
             return None;
@@ -77,22 +98,28 @@ impl ThresholdSpec {
         (result.decision == Decision::Fail).then(|| result.to_threshold())
     }
 
+    /// Uses only lower bounds: the age of each pending object, and no time that a pause of the process can explain.
     fn failure_by_latency(&self, progress: &ObjectProgress<'_>) -> Option<Threshold> {
         let times = without_pause(&progress.times, progress.pause);
         let result = progress.to_window(times.clone(), 0).evaluate(self, None);
         let value = result.value().filter(|_| !result.is_within_limit())?;
         let fails = |seconds: f64| !self.operator.holds(seconds, self.limit);
-        let started = times.len() as f64;
-        let planned = started.max(progress.planned as f64);
+        let counts = ObjectCounts::new(times.len(), progress.planned);
+        let ObjectCounts { started, planned } = counts;
         let is_decided = match self.statistic {
             Statistic::Quantile(q) => {
-                let slow = times
+                let slow: u64 = times
                     .counts()
-                    .filter(|(bucket, _)| fails(bucket.lowest() as f64 / 1e9));
-                let slow = slow.map(|(_, count)| count).sum::<u64>() as f64;
-                decides_quantile(q, slow, started, planned)
+                    .filter(|(bucket, _)| fails(bucket.lowest() as f64 / 1e9))
+                    .map(|(_, count)| count)
+                    .sum();
+                counts.quantile_fails(q, slow as f64)
             }
-            Statistic::Mean => fails(value * started / planned) || started >= MIN_SAMPLES as f64,
+            Statistic::Mean => {
+                // At best, the remaining objects have a latency of 0.
+                let lowest_final_mean = value * started / planned;
+                fails(lowest_final_mean) || started >= MIN_SAMPLES as f64
+            }
             _ => true,
         };
         is_decided.then(|| Threshold {
