@@ -8,7 +8,7 @@ use run_result::workflow::Workflow;
 
 use crate::{
     interval_state,
-    iteration_counters::{self, SUCCEEDED, is_step_of},
+    iteration_counters::{IterationCounter, is_step_of},
     names::metric,
     threshold::{planned_length, restore_intervals},
 };
@@ -38,9 +38,8 @@ fn mark_bulks_without_intervals(report: &mut Report) {
 fn add_successful_iterations(report: &mut Report) {
     for phase in &report.phases {
         for workflow in Workflow::from_metrics(&phase.metrics) {
-            if workflow.succeeded == 0
-                || iteration_counters::total(report, &phase.name, &workflow.name, SUCCEEDED) > 0
-            {
+            let successes = IterationCounter::succeeded(&workflow.name);
+            if workflow.succeeded == 0 || successes.in_phase(report, &phase.name) > 0 {
                 continue;
             }
             let mut steps = phase.series.iter();
@@ -51,13 +50,13 @@ fn add_successful_iterations(report: &mut Report) {
             };
             // The latency is that of the whole run, and another phase may have a faster workflow with the same name.
             let min_ns = workflow.latency(report).map_or(0, |latency| latency.min_ns);
-            let key = iteration_counters::key(SUCCEEDED, &workflow.name);
             let steps = (report.intervals.iter_mut())
                 .filter(|stored| stored.phase == phase.name && elapsed_ns(stored, phase) >= min_ns)
                 .flat_map(|stored| &mut stored.series)
                 .filter(|step| step.name == last_step.name && step.succeeded > 0);
             for step in steps {
-                step.counters.insert(key.clone(), step.succeeded);
+                let count = step.succeeded;
+                successes.store(step, count);
             }
         }
     }

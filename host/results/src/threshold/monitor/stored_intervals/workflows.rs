@@ -11,7 +11,7 @@ use run_result::workflow::Workflow;
 
 use super::MAX_COUNT;
 use crate::{
-    iteration_counters::{self, FAILED, SUCCEEDED, is_step_of},
+    iteration_counters::{IterationCounter, is_step_of},
     threshold::monitor::target::started_iterations,
 };
 
@@ -66,11 +66,11 @@ impl<'a> StoredWorkflows<'a> {
         });
         let mut workflows = Vec::new();
         for workflow in progress {
-            let mut failed = iteration_counters::count(stored, &workflow.totals.name, FAILED);
+            let mut failed = IterationCounter::failed(&workflow.totals.name).in_interval(stored);
             if self.assumption == UncountedFailures::Earliest {
                 failed = failed.saturating_add(workflow.take_assumed_failures(interval));
             }
-            let succeeded = iteration_counters::count(stored, &workflow.totals.name, SUCCEEDED);
+            let succeeded = IterationCounter::succeeded(&workflow.totals.name).in_interval(stored);
             workflows.push(Series {
                 succeeded: succeeded.min(MAX_COUNT),
                 failed: failed.min(MAX_COUNT),
@@ -83,7 +83,7 @@ impl<'a> StoredWorkflows<'a> {
 
 impl WorkflowProgress {
     fn new(totals: Workflow, phase: &report::Phase, report: &Report) -> Self {
-        let counted = iteration_counters::total(report, &phase.name, &totals.name, FAILED);
+        let counted = IterationCounter::failed(&totals.name).in_phase(report, &phase.name);
         let uncounted_failures = totals.failed().saturating_sub(counted);
         Self {
             // Failures of half of the iterations can end the ramp-up if they occur late. Early failures have to cover all.
