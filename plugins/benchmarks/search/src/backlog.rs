@@ -1,17 +1,7 @@
 //! Detects that a server or a controller falls behind the rate of a step.
 
-/// The metric expressions that [`Backlog::new`] and [`is_latency_rising`] need. The last is a latency, which shows whether
-/// the step has samples.
-pub(crate) const STEP_EXPRESSIONS: [&str; 8] = [
-    "unanswered",
-    "dropped",
-    "unanswered_halfway",
-    "arrival_period",
-    "completion_period",
-    "response p10",
-    "response p50",
-    "response p90",
-];
+use crate::workflow_timing::WorkflowTiming;
+
 /// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
 /// longer step.
 const MAX_BACKLOG_RATIO: f64 = 0.004;
@@ -24,6 +14,68 @@ const MIN_RISE_SECONDS: f64 = 0.05;
 /// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
 /// responses.
 const MAX_UNSENT_RATIO: f64 = 0.002;
+/// With Poisson arrivals, a backlog must grow by this many standard deviations of the number of requests in flight.
+const MIN_POISSON_SIGMAS: f64 = 2.0;
+
+/// The measurements of a step that show a backlog. Times are in seconds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct StepValues {
+    /// The number of sent requests without a response at the scheduled time of the last request.
+    unanswered: f64,
+    /// The same number at the midpoint of the step.
+    unanswered_halfway: f64,
+    dropped: f64,
+    /// The time from the end of the arrivals to the last response.
+    drain_time: Option<f64>,
+    p10: Option<f64>,
+    p50: Option<f64>,
+    p90: Option<f64>,
+}
+
+impl StepValues {
+    pub(crate) const EXPRESSIONS: [&'static str; 8] = [
+        "unanswered",
+        "dropped",
+        "unanswered_halfway",
+        "arrival_period",
+        "completion_period",
+        "response p10",
+        "response p50",
+        "response p90",
+    ];
+
+    /// `values` has the value of each of [`Self::EXPRESSIONS`].
+    pub(crate) fn from_evaluated(values: &[Option<f64>]) -> Self {
+        let &[
+            unanswered,
+            dropped,
+            unanswered_halfway,
+            arrival_period,
+            completion_period,
+            p10,
+            p50,
+            p90,
+        ] = values
+        else {
+            return Self::default();
+        };
+        Self {
+            unanswered: unanswered.unwrap_or(0.0),
+            unanswered_halfway: unanswered_halfway.unwrap_or(0.0),
+            dropped: dropped.unwrap_or(0.0),
+            drain_time: completion_period
+                .zip(arrival_period)
+                .map(|(completion, arrival)| completion - arrival),
+            p10,
+            p50,
+            p90,
+        }
+    }
+
+    pub(crate) fn has_samples(&self) -> bool {
+        self.p90.is_some()
+    }
+}
 
 /// How far the server was behind at the end of a step.
 #[derive(Clone, Copy, Debug)]
@@ -39,13 +91,11 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    /// `values` holds the values of [`STEP_EXPRESSIONS`].
-    pub(crate) fn new(values: &[Option<f64>], rate: f64, step_seconds: f64) -> Self {
-        let value = |index: usize| values.get(index).copied().flatten().unwrap_or(0.0);
+    pub(crate) fn new(values: &StepValues, rate: f64, step_seconds: f64) -> Self {
         Self {
-            pending: value(0) + value(1),
-            unsent: value(1),
-            baseline: value(2),
+            pending: values.unanswered + values.dropped,
+            unsent: values.dropped,
+            baseline: values.unanswered_halfway,
             rate,
             step_seconds,
         }
@@ -86,26 +136,44 @@ impl Backlog {
 /// Detects an overload in a step with too few requests for [`Backlog::is_growing`]. An overload raises the latency
 /// steadily, so the percentiles are evenly spaced and the last request is among the slowest. A stall, or a latency that
 /// is high but constant, has another shape.
-pub(crate) fn is_latency_rising(values: &[Option<f64>], backlog: Backlog) -> bool {
-    let &[
-        ..,
-        Some(arrival),
-        Some(completion),
-        Some(p10),
-        Some(p50),
-        Some(p90),
-    ] = values
+pub(crate) fn is_latency_rising(values: &StepValues, backlog: Backlog) -> bool {
+    let (Some(drain_time), Some(p10), Some(p50), Some(p90)) =
+        (values.drain_time, values.p10, values.p50, values.p90)
     else {
         return false;
     };
     let (rise, interval) = (p90 - p10, 1.0 / backlog.rate);
-    let last_latency = completion - arrival + interval;
+    let last_latency = drain_time + interval;
     // About half of the rise occurs in the second half of the step. A wide but stable distribution adds no requests.
     let min_added_delay = (rise / 3.0).max(MAX_BACKLOG_RATIO * backlog.step_seconds);
     backlog.added_delay() > min_added_delay
         && rise > MIN_RISE_SECONDS.max(MIN_GROWTH * interval)
         && (p50 - p10).min(p90 - p50) > rise / 3.0
         && last_latency >= p90
+}
+
+/// Returns true if the additional requests in flight have waited for the server. Held watches and think times also occupy
+/// more clients, but add no latency. Poisson arrivals make the number of requests in flight vary at random.
+pub(crate) fn is_queued(
+    values: &StepValues,
+    backlog: Backlog,
+    workflows: Option<WorkflowTiming>,
+    is_poisson: bool,
+) -> bool {
+    let (Some(drain_time), Some(p50), Some(p90)) = (values.drain_time, values.p50, values.p90)
+    else {
+        return true;
+    };
+    if is_poisson && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
+        return false;
+    }
+    let added_latency = match workflows {
+        // Each request of an iteration has a share of the delay.
+        Some(timing) => timing.iteration_seconds(p90) - timing.iteration_seconds(p50),
+        // The wait for the last response also shows a queue of a rare request type.
+        None => p90.max(drain_time) - p50,
+    };
+    added_latency > backlog.added_delay() / 2.0
 }
 
 #[cfg(test)]

@@ -11,6 +11,12 @@ pub(crate) struct WorkflowTiming {
 }
 
 impl WorkflowTiming {
+    /// The iteration of a spec without workflows.
+    pub(crate) const SINGLE_REQUEST: Self = Self {
+        requests: 1,
+        think_seconds: 0.0,
+    };
+
     /// Returns `None` if no entry of the spec has `steps`.
     pub(crate) fn from_spec(spec: &Value) -> Option<Self> {
         let entries = spec.get("requests")?.as_array()?.iter();

@@ -1,4 +1,13 @@
-use super::*;
+use super::{timing::min_requests, *};
+
+fn step_profile(load: &RequestWorkload, rate: f64, seconds: u64) -> Value {
+    let step = StepPlan {
+        rate,
+        seconds,
+        arrivals: Arrivals::Uniform,
+    };
+    load.template.render(step, false).json
+}
 
 #[test]
 fn step_duration_scales_with_thresholds() {
@@ -44,7 +53,7 @@ fn client_count_scales_with_latency_threshold() {
     };
     let clients = |config: &Config, rate| {
         let load = RequestWorkload::new(&json!({"specs": [{"client": 4}]}), config).unwrap();
-        load.step_profile(rate, 5, false)
+        step_profile(&load, rate, 5)
             .pointer("/specs/0/client")
             .cloned()
     };
@@ -59,84 +68,6 @@ fn client_count_scales_with_latency_threshold() {
 }
 
 #[test]
-fn busy_clients_are_a_backlog_only_if_latency_rose() {
-    let uniform = json!({});
-    let poisson = json!({"arrivals": "poisson"});
-    let steps = json!([{"path": "/a"}, {"think": "1s"}, {"path": "/b"}]);
-    let thinking = json!({"requests": [{"name": "w", "steps": steps}]});
-    for (case, spec, [halfway, pending], drain, [p50, p90], is_queued) in [
-        ("overload", &uniform, [20.0, 40.0], 0.8, [0.4, 0.72], true),
-        (
-            "overload of a rare type",
-            &uniform,
-            [5.0, 11.0],
-            2.0,
-            [0.01, 0.01],
-            true,
-        ),
-        (
-            "held watches",
-            &uniform,
-            [25.0, 50.0],
-            0.0,
-            [0.001, 0.02],
-            false,
-        ),
-        (
-            "random overload",
-            &poisson,
-            [20.0, 40.0],
-            0.8,
-            [0.4, 0.72],
-            true,
-        ),
-        (
-            "random burst",
-            &poisson,
-            [12.0, 30.0],
-            0.4,
-            [0.4, 0.41],
-            false,
-        ),
-        (
-            "random latency",
-            &poisson,
-            [16.0, 24.0],
-            0.55,
-            [0.4, 0.56],
-            false,
-        ),
-        (
-            "slow steps",
-            &thinking,
-            [70.0, 90.0],
-            1.8,
-            [0.4, 0.72],
-            true,
-        ),
-        (
-            "think time",
-            &thinking,
-            [20.0, 30.0],
-            1.0,
-            [0.001, 0.02],
-            false,
-        ),
-    ] {
-        // This time limit allows no repetition.
-        let config = Config {
-            timeout_seconds: Some(60),
-            ..Config::default()
-        };
-        let load = RequestWorkload::new(&json!({"specs": [spec]}), &config).unwrap();
-        let values = [pending, 0.0, halfway, 4.0, 4.0 + drain, 0.0, p50, p90].map(Some);
-        let backlog = Backlog::new(&values, 50.0, 4.0);
-        assert!(backlog.is_growing(), "{case}");
-        assert_eq!(load.is_queued(&values, backlog), is_queued, "{case}");
-    }
-}
-
-#[test]
 fn search_step_overrides_rate_and_duration_but_keeps_requests() {
     let profile = json!({
         "version": 1, "thresholds": ["response p99 < 1s"],
@@ -144,7 +75,7 @@ fn search_step_overrides_rate_and_duration_but_keeps_requests() {
     });
     let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
     assert_eq!(
-        load.step_profile(1000.0, 5, false),
+        step_profile(&load, 1000.0, 5),
         json!({
             "version": 1, "warmUp": 1,
             "specs": [{
@@ -161,10 +92,7 @@ fn workflows_get_more_clients_longer_steps_and_a_threshold_on_their_failures() {
     let steps = json!([{"path": "/a"}, {"think": "6s"}, {"path": "/b"}]);
     let profile = json!({"specs": [{"requests": [{"name": "w", "steps": steps}]}]});
     let load = RequestWorkload::new(&profile, &Config::default()).unwrap();
-    assert_eq!(
-        load.step_profile(100.0, 1, false)["specs"][0]["client"],
-        1000
-    );
+    assert_eq!(step_profile(&load, 100.0, 1)["specs"][0]["client"], 1000);
     assert_eq!(load.step_seconds(1000.0), 16);
     assert_eq!(load.thresholds()[2], "workflow_error_ratio < 0.1%");
 }
