@@ -496,7 +496,7 @@ fn failed_window_outweighs_an_inconclusive_window() {
 }
 
 #[test]
-fn merged_report_of_a_runner_group_has_one_count_of_runners() {
+fn merge_does_not_duplicate_the_runners_metric() {
     let kperf = kperf!();
     let path = kperf_tests::repo_root().join("tests/data/summary/runner-group.json");
     let _ = kperf.run(&["merge", path.to_str().unwrap(), "--output=json=m.json"]);

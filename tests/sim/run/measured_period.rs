@@ -63,8 +63,8 @@ fn setup_is_outside_the_totals_of_a_benchmark_and_of_its_merge() {
     assert!((rate(&merged) / rate(&report) - 1.0).abs() < 1e-6);
 }
 
-#[test]
-fn load_starts_after_its_warm_up_and_lasts_as_long_as_its_watches() {
+/// Returns the report of a closed and an open loop that hold watches, after a warm-up.
+fn run_watch_loads() -> Value {
     let kperf = kperf!();
     let watch = |key: &str, value: u32| json!([{"shares": 1, "plugin": "watch", "config": {"version": "v1", "resource": "configmaps", key: value}}]);
     let profile = json!({"version": 1, "warmUp": 1, "loads": [
@@ -73,16 +73,26 @@ fn load_starts_after_its_warm_up_and_lasts_as_long_as_its_watches() {
     ]});
     kperf.write("f.yaml", &profile.to_string());
     let _ = run(&kperf, "run f.yaml --sim --output=json=r.json").assert_exit_code(0);
-    let report = kperf.json("r.json");
+    kperf.json("r.json")
+}
+
+#[test]
+fn measured_period_excludes_the_warm_up() {
+    let report = run_watch_loads();
     let (closed, open) = (phase(&report, "closed"), phase(&report, "open"));
     assert_eq!(seconds(&closed["length_ns"]), 2.0);
     assert_eq!(metric(closed, "achieved_rate", &[]), Some(2.0));
-    // The rate of an open loop excludes the time for which it only holds its watches.
+    let starts = [closed, open].map(|phase| phase["start_unix_us"].as_u64());
+    assert_eq!(report["start_unix_us"].as_u64(), starts[0].min(starts[1]));
+}
+
+#[test]
+fn held_watches_lengthen_an_open_loop_without_lowering_its_rate() {
+    let report = run_watch_loads();
+    let open = phase(&report, "open");
     let length = seconds(&open["length_ns"]);
     let sending = 4.0 / metric(open, "achieved_rate", &[]).unwrap();
     assert!(length >= 2.3 && sending < length - 1.0, "{open}");
-    let starts = [closed, open].map(|phase| phase["start_unix_us"].as_u64());
-    assert_eq!(report["start_unix_us"].as_u64(), starts[0].min(starts[1]));
 }
 
 #[test]

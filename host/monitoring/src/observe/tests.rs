@@ -156,22 +156,35 @@ fn idle_time_around_the_period_does_not_lower_the_mean() {
     }
 }
 
+/// Polls one pod through the Metrics API, whose samples each cover ten seconds.
+fn observe_with_metrics_api(times: &[u64]) -> Observed {
+    let mut pods = Pods::new();
+    for &at in times {
+        let mut pod = pods.pod("a", at, 0.5, 64.0);
+        pod.metrics_api_window = Some(10.0);
+        pods.add(at, vec![pod]);
+    }
+    pods.results()
+}
+
 #[test]
-fn metrics_api_bounds_peaks_and_missed_windows() {
-    for (times, cpu_bound) in [
+fn mean_cpu_from_metrics_api_is_a_lower_bound_if_a_sample_is_missing() {
+    for (times, expected) in [
         (&[100, 110, 120, 130][..], None),
         (&[100, 110, 130], Some("at-least")),
     ] {
-        let mut pods = Pods::new();
-        for &at in times {
-            let mut pod = pods.pod("a", at, 0.5, 64.0);
-            pod.metrics_api_window = Some(10.0);
-            pods.add(at, vec![pod]);
-        }
-        let observed = pods.results();
-        let bound = |name, statistic| metric(&observed, name, statistic).label("bound");
-        assert_eq!(bound("component_cpu", "mean"), cpu_bound);
-        assert_eq!(bound("component_memory", "max"), Some("at-least"));
+        let observed = observe_with_metrics_api(times);
+        let cpu = metric(&observed, "component_cpu", "mean");
+        assert_eq!(cpu.label("bound"), expected);
+    }
+}
+
+#[test]
+fn peak_memory_from_metrics_api_is_always_a_lower_bound() {
+    for times in [&[100, 110, 120, 130][..], &[100, 110, 130]] {
+        let observed = observe_with_metrics_api(times);
+        let memory = metric(&observed, "component_memory", "max");
+        assert_eq!(memory.label("bound"), Some("at-least"));
     }
 }
 

@@ -183,7 +183,7 @@ fn saturation_in_one_phase_voids_no_threshold_of_another() {
 }
 
 #[test]
-fn brief_lag_does_not_excuse_requests_that_a_slow_server_kept_from_being_sent() {
+fn thresholds_fail_if_more_requests_are_dropped_than_send_lag_explains() {
     use run_result::ThresholdStatus::{Failed, NotEvaluated};
     let mut report = lagging_report(30, 100);
     (report.verdict, report.facts) = ("suspect".to_owned(), Facts::default());

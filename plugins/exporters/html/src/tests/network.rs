@@ -80,7 +80,7 @@ fn network_report_shows_matrix_and_slowest_pair() {
 }
 
 #[test]
-fn network_summary_handles_one_or_no_measured_pair() {
+fn network_summary_notes_single_samples_and_unmeasured_pairs() {
     let metric = |name: &str, server: &str, value| report::Metric {
         name: format!("network_{name}"),
         value,

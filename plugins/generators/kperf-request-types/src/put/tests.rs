@@ -8,7 +8,22 @@ fn config_with(key: &str, value: Value) -> Value {
 }
 
 #[test]
-fn series_name_masks_object_name_and_request_bodies_match_kperf() {
+fn series_name_masks_object_name() {
+    for group in ["", "core"] {
+        let opened = testing::open::<Put>(config_with("group", json!(group))).unwrap();
+        let (requests, _) = opened.next(50).unwrap();
+        assert_eq!(requests.len(), 50);
+        for request in requests {
+            assert_eq!(
+                request.series,
+                "PUT /api/v1/namespaces/ns-0/configmaps/:name?timeout=1m0s"
+            );
+        }
+    }
+}
+
+#[test]
+fn requests_match_those_of_kperf() {
     for group in ["", "core"] {
         let opened = testing::open::<Put>(config_with("group", json!(group))).unwrap();
         assert!(opened.templates[0].headers.is_empty());
@@ -16,10 +31,6 @@ fn series_name_masks_object_name_and_request_bodies_match_kperf() {
         assert_eq!(requests.len(), 50);
         let mut payloads = std::collections::BTreeSet::new();
         for request in requests {
-            assert_eq!(
-                request.series,
-                "PUT /api/v1/namespaces/ns-0/configmaps/:name?timeout=1m0s"
-            );
             let body: Value = serde_json::from_str(&request.body).unwrap();
             let name = body["metadata"]["name"].as_str().unwrap();
             assert_eq!(

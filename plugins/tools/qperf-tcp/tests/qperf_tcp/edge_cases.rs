@@ -45,7 +45,7 @@ fn rejects_invalid_duplicate_and_truncated_rows() {
 }
 
 #[test]
-fn missing_requested_test_is_reported_as_truncated() {
+fn output_without_a_requested_result_is_a_truncation_error() {
     let text = "tcp_bw:\n    bw  =  1 GB/sec\n";
     assert_eq!(error_class(text, "h -t 2 tcp_bw"), None);
     assert_eq!(error_class(text.trim_end(), "h -t 2 tcp_bw"), None);
