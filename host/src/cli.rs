@@ -6,8 +6,8 @@
     reason = "doc comments on flags are help texts, where `[ ]` and `< >` are not links or HTML"
 )]
 
-use clap::{Parser, Subcommand};
-use kperf_input::{duration::parse_seconds_or_duration, units};
+use clap::{CommandFactory as _, Parser, Subcommand};
+use kperf_input::{duration::parse_seconds_or_duration, plugins::PluginLoader, units};
 use kperf_process::exit_code::{Exit, ExitError};
 use kperf_run::{Invocation, earlier_reports, output::live_progress::LiveView, signals};
 
@@ -86,6 +86,16 @@ pub struct Cli {
     pub plain: bool,
     #[command(subcommand)]
     pub command: Command,
+}
+
+impl Cli {
+    /// Returns the definition of the commands with complete help pages. Reads the manifests of all plugins.
+    pub fn with_help(loader: &PluginLoader) -> clap::Command {
+        Self::command().mut_subcommands(|command| match command.get_name() {
+            "bench" => bench::list_scenarios(command, loader),
+            _ => command,
+        })
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -212,14 +222,14 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
         Command::Search(args) => capacity_search::run(&args, invocation, live),
         Command::Bench(args) => bench::run(&args, invocation, live),
         Command::Runner { command } => kperf_runner_command::run(command, invocation, live),
-        Command::Audit(args) => prometheus_audit::run(&args),
+        Command::Audit(args) => prometheus_audit::run(&args, invocation),
         Command::RunnerGroup(args) => runner_group::run(args, invocation, &live),
         Command::Cleanup(args) => cleanup::run(&args, &live),
-        Command::Report(args) => report::run(&args),
-        Command::Merge(args) => merge::run(&args, &live),
-        Command::Compare(args) => compare::run(&args, &live),
-        Command::Top(args) => top::run(&args),
-        Command::Net { command } => net::run(command, &live),
+        Command::Report(args) => report::run(&args, invocation),
+        Command::Merge(args) => merge::run(&args, invocation, &live),
+        Command::Compare(args) => compare::run(&args, invocation, &live),
+        Command::Top(args) => top::run(&args, invocation),
+        Command::Net { command } => net::run(command, invocation, &live),
         Command::Data { command } => data_command::run(command, &live),
         Command::Vc { command } => virtual_cluster::run(command, &live),
         Command::Warmup(args) => warmup::run(&args, invocation, &live),
@@ -228,7 +238,7 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
         Command::Plugin { command } => plugin::run(&command, invocation),
         Command::Sim(args) => sim::run(&args),
         Command::Completions(args) => completions_and_man::completions(&args),
-        Command::Man(args) => completions_and_man::man(&args),
+        Command::Man(args) => completions_and_man::man(&args, invocation),
     };
     signals::allow_exit();
     match &result {
@@ -259,8 +269,6 @@ fn parse_rate(text: &str) -> Result<f64, String> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory as _;
-
     use super::*;
 
     #[test]

@@ -16,10 +16,10 @@ fn main() -> ExitCode {
         return exit;
     }
     open_file_limit::raise_limit();
-    plugins::installed::enable();
-    let invocation = Invocation::default();
-    let result =
-        usage_errors::parse(std::env::args_os()).map_or_else(Ok, |cli| dispatch(cli, &invocation));
+    let invocation = Invocation::from_environment();
+    kperf_run::earlier_reports::set_loader(&invocation.plugins);
+    let result = usage_errors::parse(std::env::args_os(), &invocation.plugins)
+        .map_or_else(Ok, |cli| dispatch(cli, &invocation));
     server_warnings::print_unreported();
     let exit = match result {
         Ok(exit) => exit,

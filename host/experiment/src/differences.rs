@@ -117,7 +117,10 @@ impl Experiment<'_> {
 
     /// Reports the variables that no variant and no command reads. Call this after the files of all variants were opened.
     pub(super) fn unread_variable_warnings(&self, variants: &[Settings]) -> Vec<Warning> {
-        let unread = variants.iter().map(Settings::unread_variables);
+        let opened = self.base.loader().opened_files();
+        let unread = variants
+            .iter()
+            .map(|settings| settings.unread_variables(opened));
         let unread_by_all = unread.reduce(|mut all, own| {
             all.retain(|name, _| own.contains_key(name));
             all

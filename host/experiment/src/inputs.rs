@@ -8,7 +8,7 @@ use std::{
 
 use kperf_cluster::{LoadedTarget, TargetSource, api::chunked_payload::sha256};
 use kperf_input::{
-    plugins::{self, opened_files},
+    plugins::{self, PluginLoader, opened_files::Opened},
     variables::fingerprint,
 };
 use kperf_run::target::TargetChoice;
@@ -34,11 +34,12 @@ pub(super) struct Inputs {
     /// The files that must not change between runs.
     watched: BTreeSet<PathBuf>,
     watched_plugins: BTreeSet<String>,
+    loader: PluginLoader,
 }
 
 impl Inputs {
-    /// Call this after validation, which opens the files that the runs use.
-    pub(super) fn new(experiment: &Experiment<'_>) -> Self {
+    /// `opened` has the files that the validation of the variants has opened.
+    pub(super) fn new(experiment: &Experiment<'_>, opened: Opened) -> Self {
         let base = experiment.base;
         let mut watched = BTreeSet::from_iter(base.input_files());
         watched.extend(experiment.options.file.clone());
@@ -46,7 +47,8 @@ impl Inputs {
         let directory = std::env::current_dir().unwrap_or_default();
         let mut files = watched.clone();
         files.extend(
-            opened_files::take()
+            opened
+                .paths
                 .iter()
                 .map(|path| path.strip_prefix(&directory).unwrap_or(path).to_owned()),
         );
@@ -57,9 +59,14 @@ impl Inputs {
             watched.clone_from(&files);
         }
         let mut digests: BTreeMap<_, _> = files.iter().map(|path| digest(path)).collect();
-        let mut watched_plugins = opened_files::take_plugins();
-        digests.extend(watched_plugins.iter().map(|name| plugin_digest(name)));
-        // Commands may install plugins. A process fetches each reference only once.
+        let mut watched_plugins = opened.plugins;
+        let loader = base.loader().clone();
+        digests.extend(
+            watched_plugins
+                .iter()
+                .map(|name| plugin_digest(name, &loader)),
+        );
+        // Commands may install plugins. A command fetches each reference only once.
         watched_plugins
             .retain(|name| experiment.programs.is_empty() && !plugins::is_reference(name));
         for (flag, values) in experiment.command_line.given_flags() {
@@ -87,6 +94,7 @@ impl Inputs {
             files,
             watched,
             watched_plugins,
+            loader,
         }
     }
 
@@ -103,8 +111,9 @@ impl Inputs {
 
     pub(super) fn changed_input(&self) -> Option<String> {
         let files = self.watched.iter().map(|path| digest(path));
+        let plugins = self.watched_plugins.iter();
         files
-            .chain(self.watched_plugins.iter().map(|name| plugin_digest(name)))
+            .chain(plugins.map(|name| plugin_digest(name, &self.loader)))
             .find(|(name, digest)| self.digests.get(name) != Some(digest))
             .map(|(name, _)| name)
     }
@@ -122,8 +131,10 @@ fn digest(path: &Path) -> (String, String) {
     (path.display().to_string(), fingerprint(&identity))
 }
 
-fn plugin_digest(name: &str) -> (String, String) {
-    let digest = plugins::resolve(name).map(|component| sha256(&component.bytes));
+fn plugin_digest(name: &str, loader: &PluginLoader) -> (String, String) {
+    let digest = loader
+        .resolve(name)
+        .map(|component| sha256(&component.bytes));
     (format!("{PLUGIN_PREFIX}{name}"), digest.unwrap_or_default())
 }
 

@@ -137,7 +137,7 @@ impl<'a> Experiment<'a> {
         let sets = &base.parameters.sets;
         let has_key = |path: &Path| {
             sets.0.iter().any(|item| item.key() == experiment::KEY)
-                || format_detection::has_top_level_key(path, experiment::KEY)
+                || format_detection::has_top_level_key(path, experiment::KEY, base.loader())
         };
         if !is_explicit && !path.is_some_and(|path| path.is_file() && has_key(path)) {
             return Ok(None);
@@ -155,7 +155,7 @@ impl<'a> Experiment<'a> {
         }
         let given = command_line.given_flags();
         variants::apply_flags(&mut spec, &options.spec, sets, &given).or_exit(Exit::Usage)?;
-        let files = FileAccess::new(base.files.as_deref(), path);
+        let files = FileAccess::new(base.loader(), base.files.as_deref(), path);
         let commands = spec.before.iter().chain(&spec.after);
         let command_variables = commands
             .flat_map(|command| &command.words)

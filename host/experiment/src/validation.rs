@@ -1,9 +1,9 @@
 //! Validates and previews every variant before the first run.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::anyhow;
-use kperf_input::{overrides::Override, plugins::opened_files, warning::InputReview};
+use kperf_input::{overrides::Override, settings::Settings, warning::InputReview};
 use kperf_plan::{Mode, Warning};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
@@ -31,6 +31,15 @@ pub struct Validated {
     pub(super) variable_facts: Vec<Vec<(String, String)>>,
 }
 
+/// The resolved plans, in the order of the variants.
+#[derive(Default)]
+struct CheckedVariants {
+    seconds: Vec<f64>,
+    digests: Vec<String>,
+    settings: Vec<Settings>,
+    variable_facts: Vec<Vec<(String, String)>>,
+}
+
 impl Experiment<'_> {
     /// Runs no command, and changes nothing in a cluster.
     pub fn validate(&self, warn: &mut dyn FnMut(Warning)) -> Result<Validated, ExitError> {
@@ -38,44 +47,23 @@ impl Experiment<'_> {
             "validating {}",
             kperf_text::count(self.variants.len(), "variant")
         ));
-        // The exporters of the table are no inputs of the runs.
-        opened_files::take();
-        opened_files::take_plugins();
-        let (mut durations, mut plans) = (Vec::new(), Vec::new());
-        let (mut variable_facts, mut settings) = (Vec::new(), Vec::new());
-        for variant in &self.variants {
-            check_interruption()?;
-            self.check_commands(variant, warn)?;
-            let mut check = || {
-                let mut request = self.request(variant)?;
-                if request.mode == Mode::Execute {
-                    request.mode = Mode::Preview;
-                }
-                // Random values in templates must not make the plans differ.
-                request.seed.get_or_insert(0);
-                let plan = kperf_plan::resolve(&request, warn)?;
-                variable_facts.push(plan.job.variable_facts.clone());
-                settings.push(plan.job.settings.clone());
-                let checked = plan.check(&self.columns, warn)?;
-                if self.base.mode == Mode::Execute {
-                    readiness::check_target(&request, variant)?;
-                }
-                Ok(checked)
-            };
-            let checked =
-                check().map_err(|error| in_variant(self.suggest_flag(error, variant), variant))?;
-            durations.push(checked.seconds);
-            plans.push(checked.digest);
-            finished.store(plans.len(), Ordering::Relaxed);
-        }
+        // The files that were opened before, such as the exporters of the table, are no inputs of the runs.
+        let (result, opened) = self.base.loader().opened_files().isolate(|| {
+            self.check_variants(&finished, warn).map(|checked| {
+                let unread_variables = self.unread_variable_warnings(&checked.settings);
+                (checked, unread_variables)
+            })
+        });
+        let (checked, unread_variables) = result?;
+        let inputs = Inputs::new(self, opened);
+
         let mut review = InputReview::new(self.base.accepts_ignored_input(), warn);
         review.extend(self.file_warnings.iter().cloned());
-        review.extend(self.unread_variable_warnings(&settings));
-        let inputs = Inputs::new(self);
+        review.extend(unread_variables);
         review.extend(self.base.outputs.replaced_settings());
         review.extend(self.replaced_settings());
         review.extend(self.likely_mistakes());
-        review.extend(self.difference_warnings(&plans, &inputs));
+        review.extend(self.difference_warnings(&checked.digests, &inputs));
         let about_tolerances = tabulation::tolerance_warnings(&self.table);
         let table_findings = Vec::from_iter(about_tolerances.iter().map(Warning::to_string));
         review.extend(about_tolerances);
@@ -83,11 +71,53 @@ impl Experiment<'_> {
         // The table has its own findings about tolerances.
         warnings.retain(|warning| !table_findings.contains(warning));
         Ok(Validated {
-            estimate: TimeEstimate::new(durations),
+            estimate: TimeEstimate::new(checked.seconds),
             inputs,
             warnings,
-            variable_facts,
+            variable_facts: checked.variable_facts,
         })
+    }
+
+    /// Counts the checked variants in `finished`.
+    fn check_variants(
+        &self,
+        finished: &AtomicUsize,
+        warn: &mut dyn FnMut(Warning),
+    ) -> Result<CheckedVariants, ExitError> {
+        let mut checked = CheckedVariants::default();
+        for variant in &self.variants {
+            check_interruption()?;
+            self.check_commands(variant, warn)?;
+            self.check_plan(variant, &mut checked, warn)
+                .map_err(|error| in_variant(self.suggest_flag(error, variant), variant))?;
+            finished.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(checked)
+    }
+
+    /// Resolves the plan of a variant as for a dry run, and adds it to `checked`.
+    fn check_plan(
+        &self,
+        variant: &Variant,
+        checked: &mut CheckedVariants,
+        warn: &mut dyn FnMut(Warning),
+    ) -> Result<(), ExitError> {
+        let mut request = self.request(variant)?;
+        if request.mode == Mode::Execute {
+            request.mode = Mode::Preview;
+        }
+        // Random values in templates must not make the plans differ.
+        request.seed.get_or_insert(0);
+        let plan = kperf_plan::resolve(&request, warn)?;
+        checked.variable_facts.push(plan.job.variable_facts.clone());
+        checked.settings.push(plan.job.settings.clone());
+        let plan = plan.check(&self.columns, warn)?;
+        checked.seconds.push(plan.seconds);
+        checked.digests.push(plan.digest);
+        if self.base.mode == Mode::Execute {
+            readiness::check_target(&request, variant)?;
+        }
+        Ok(())
     }
 
     /// The readers of files and configurations reject an unknown name without knowing that flags can vary too.

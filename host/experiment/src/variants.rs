@@ -17,7 +17,7 @@ use kperf_input::{
         load_flags::{self, LOAD_FLAGS},
         unqualified,
     },
-    plugins::file_access::FileAccess,
+    plugins::{PluginLoader, file_access::FileAccess},
     settings::Origin,
     variables::nested,
 };
@@ -409,8 +409,11 @@ impl Variant {
 
 impl Experiment<'_> {
     /// Returns the overrides of each variant of a load profile's own experiment, without loading a plugin.
-    pub fn variant_overrides(profile: &Path) -> anyhow::Result<Vec<Overrides>> {
-        if !format_detection::has_top_level_key(profile, experiment::KEY) {
+    pub fn variant_overrides(
+        profile: &Path,
+        loader: &PluginLoader,
+    ) -> anyhow::Result<Vec<Overrides>> {
+        if !format_detection::has_top_level_key(profile, experiment::KEY, loader) {
             return Ok(Vec::new());
         }
         let mut file = ExperimentFile::read(profile, &Overrides::default(), true)?;
@@ -420,7 +423,7 @@ impl Experiment<'_> {
             has_common_keys: true,
             ..Outline::default()
         };
-        let redactor = Redactor::new(&file, &FileAccess::new(None, Some(profile)));
+        let redactor = Redactor::new(&file, &FileAccess::new(loader, None, Some(profile)));
         let (_, variants) = expand(&spec, &file.variables, &outline, &redactor)?;
         Ok(variants
             .into_iter()

@@ -19,7 +19,7 @@ use super::{
     file_types::{FileType, file_types},
     query_formats::detect_converter,
 };
-use crate::plugins::catalog::{CatalogEntry, catalog};
+use crate::plugins::{PluginLoader, catalog::CatalogEntry};
 
 #[derive(Clone, Debug)]
 pub enum FileKind {
@@ -58,9 +58,9 @@ enum HostFormat {
 }
 
 /// Detects the format of a file. If no command supports the file, the error names the closest format.
-pub fn detect_file_kind(path: &Path) -> anyhow::Result<FileKind> {
-    let head = FileHead::read(path)?;
-    match HostFormat::detect(&head) {
+pub fn detect_file_kind(path: &Path, loader: &PluginLoader) -> anyhow::Result<FileKind> {
+    let head = FileHead::read(path, loader)?;
+    match HostFormat::detect(&head, loader) {
         Some(HostFormat::Profile) => return Ok(FileKind::Profile),
         Some(HostFormat::RunnerGroup) => return Ok(FileKind::RunnerGroup),
         Some(HostFormat::Queries) => return Ok(FileKind::Rules),
@@ -70,12 +70,12 @@ pub fn detect_file_kind(path: &Path) -> anyhow::Result<FileKind> {
         ),
         None => {}
     }
-    let types = catalog_types();
+    let types = catalog_types(loader);
     if let Some(declared) = select_type(&types, &head, path)? {
         return declared.to_file_kind(&head, path);
     }
     // An installed exporter's query files come last, so that they shadow no file type.
-    if detect_converter(head.keys(), head.text()).is_some() {
+    if detect_converter(head.keys(), head.text(), loader).is_some() {
         return Ok(FileKind::Rules);
     }
     if head.has_key("version") && !hints::is_kubernetes_manifest(&head) {
@@ -86,10 +86,10 @@ pub fn detect_file_kind(path: &Path) -> anyhow::Result<FileKind> {
 }
 
 /// Returns false without reading a file that is too large for a document.
-pub fn has_top_level_key(path: &Path, key: &str) -> bool {
+pub fn has_top_level_key(path: &Path, key: &str, loader: &PluginLoader) -> bool {
     path.metadata()
         .is_ok_and(|metadata| metadata.len() <= MAX_DOCUMENT_BYTES)
-        && FileHead::read(path).is_ok_and(|head| head.has_key(key))
+        && FileHead::read(path, loader).is_ok_and(|head| head.has_key(key))
 }
 
 /// Detects the format of a file among the types of one plugin, which need not be installed.
@@ -97,6 +97,7 @@ pub fn detect_plugin_file_kind(
     path: &Path,
     name: &str,
     plugin: &Plugin,
+    loader: &PluginLoader,
 ) -> anyhow::Result<FileKind> {
     let entry = CatalogEntry {
         name: name.to_owned(),
@@ -105,7 +106,7 @@ pub fn detect_plugin_file_kind(
     };
     let types =
         PluginFileType::declared_by(&entry).map_err(|reason| anyhow!("plugin {name}: {reason}"))?;
-    let head = FileHead::read(path)?;
+    let head = FileHead::read(path, loader)?;
     match select_type(&types, &head, path)? {
         Some(declared) => declared.to_file_kind(&head, path),
         None => bail!(hints::not_declared(name, &types, path)),
@@ -113,9 +114,10 @@ pub fn detect_plugin_file_kind(
 }
 
 /// The types of all plugins that work by name. `plugin install` and `plugin inspect` report malformed declarations.
-fn catalog_types() -> Vec<PluginFileType> {
-    catalog()
-        .iter()
+fn catalog_types(loader: &PluginLoader) -> Vec<PluginFileType> {
+    loader
+        .catalog()
+        .entries()
         .flat_map(|entry| PluginFileType::declared_by(entry).unwrap_or_default())
         .collect()
 }
@@ -184,7 +186,7 @@ impl PluginFileType {
 }
 
 impl HostFormat {
-    fn detect(head: &FileHead) -> Option<Self> {
+    fn detect(head: &FileHead, loader: &PluginLoader) -> Option<Self> {
         let has = |key: &str| head.has_key(key);
         if has("loadProfile") {
             Some(Self::RunnerGroup)
@@ -194,7 +196,8 @@ impl HostFormat {
             Some(Self::Report)
         } else {
             let is_queries_file = has("queries")
-                || detect_converter(head.keys(), head.text()).is_some_and(|entry| entry.is_builtin);
+                || detect_converter(head.keys(), head.text(), loader)
+                    .is_some_and(|entry| entry.is_builtin);
             is_queries_file.then_some(Self::Queries)
         }
     }

@@ -1,14 +1,12 @@
-//! Resolves plugin names and loads the plugins.
+//! Finds and loads plugins. A command has one [`PluginLoader`], and each of its runs has its own [`Plugins`].
 
 use std::{
     collections::HashMap,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
-use kperf_cluster::api::chunked_payload::sha256;
 use kperf_plugins::BuiltinPlugin;
 /// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
 pub use kperf_runtime::run_as_child;
@@ -18,6 +16,7 @@ pub mod catalog;
 pub mod componentize;
 pub mod file_access;
 pub mod installed;
+mod loader;
 pub mod lockfile;
 pub mod oci_registry;
 pub mod opened_files;
@@ -27,13 +26,14 @@ mod shared_runtime;
 pub mod shorthands;
 mod unknown_plugin;
 
-use kperf_process::{terminal, untrusted_file};
+use kperf_process::terminal;
 
-pub use self::unknown_plugin::suggest_only;
-use self::{oci_registry::Reference, shared_runtime::SharedRuntime, unknown_plugin::UnknownPlugin};
+use self::shared_runtime::SharedRuntime;
+pub use self::{loader::PluginLoader, unknown_plugin::suggest_only};
 
-/// Resolves and loads plugins. Each component is loaded once.
+/// The plugins of one run. Each component is loaded once.
 pub struct Plugins {
+    loader: PluginLoader,
     shared: Arc<SharedRuntime>,
     loaded: HashMap<String, Arc<Plugin>>,
     /// The compiler of built-in generators.
@@ -54,13 +54,13 @@ pub struct ResolvedComponent {
 
 impl Plugins {
     /// Uses the default limits and the user's cache of compiled code.
-    pub fn new() -> anyhow::Result<Self> {
-        Self::with_memory_bytes(Limits::default().memory_bytes)
+    pub fn new(loader: &PluginLoader) -> anyhow::Result<Self> {
+        Self::with_memory_bytes(loader, Limits::default().memory_bytes)
     }
 
     /// For commands that send no load, where the speed of generators does not matter.
-    pub fn for_validation() -> anyhow::Result<Self> {
-        Ok(Self::new()?.sending_load(false))
+    pub fn for_validation(loader: &PluginLoader) -> anyhow::Result<Self> {
+        Ok(Self::new(loader)?.sending_load(false))
     }
 
     /// With `false`, as in a dry run, built-in generators get the compiler that takes less time.
@@ -75,20 +75,25 @@ impl Plugins {
     }
 
     /// Uses the default limits, except for the memory limit of each plugin.
-    pub fn with_memory(mib: u64) -> anyhow::Result<Self> {
-        Self::with_memory_bytes(mib << 20)
+    pub fn with_memory(loader: &PluginLoader, mib: u64) -> anyhow::Result<Self> {
+        Self::with_memory_bytes(loader, mib << 20)
     }
 
-    fn with_memory_bytes(bytes: u64) -> anyhow::Result<Self> {
+    fn with_memory_bytes(loader: &PluginLoader, bytes: u64) -> anyhow::Result<Self> {
         Ok(Self {
-            shared: SharedRuntime::get_or_start(bytes)?,
+            loader: loader.clone(),
+            shared: loader.runtimes().get_or_start(bytes)?,
             loaded: HashMap::new(),
             generator_compiler: Compiler::Optimizing,
             loading_time: Duration::ZERO,
         })
     }
 
-    /// Loads the plugin that `name` refers to; see [`resolve`].
+    pub fn loader(&self) -> &PluginLoader {
+        &self.loader
+    }
+
+    /// Loads the plugin that `name` refers to; see [`PluginLoader::resolve`].
     pub fn load(&mut self, name: &str) -> anyhow::Result<Arc<Plugin>> {
         if let Some(plugin) = self.loaded.get(name) {
             return Ok(Arc::clone(plugin));
@@ -96,7 +101,7 @@ impl Plugins {
         // Resolving a built-in plugin would decompress it. With `.wasm`, a local file takes precedence.
         let plugin = match kperf_plugins::find(name).filter(|_| !name.ends_with(".wasm")) {
             Some(builtin) => self.load_builtin(builtin)?,
-            None => self.load_component(&resolve(name)?)?,
+            None => self.load_component(&self.loader.resolve(name)?)?,
         };
         self.loaded.insert(name.to_owned(), Arc::clone(&plugin));
         Ok(plugin)
@@ -163,7 +168,7 @@ impl Plugins {
         {
             return Ok(manifest);
         }
-        let component = resolve(name)?;
+        let component = self.loader.resolve(name)?;
         Ok(Arc::new(
             match kperf_runtime::inspect(&component.label, &component.bytes)?.manifest {
                 Some(manifest) => manifest,
@@ -201,50 +206,6 @@ impl Plugins {
 /// Separates the name of a plugin from its expected digest.
 const DIGEST_SEPARATOR: &str = "@sha256:";
 
-/// Resolves a plugin name from the user to a component.
-///
-/// | name | component |
-/// | --- | --- |
-/// | `quorum_list`, `quorum-list` | the built-in plugin, even if a file has that name |
-/// | `hot_pods`, `hot-pods` | the installed plugin, unless a built-in plugin has that name |
-/// | `quorum_list.wasm` | the file in the working directory if it exists, or else the built-in plugin |
-/// | `./mine.wasm`, `dir/mine` | the file |
-/// | `oci://ghcr.io/acme/hot-pods:1.2` | the component in that registry |
-///
-/// Any name can be followed by `@sha256:` and a digest; a component with different content is then rejected. For a
-/// registry, this is the digest of the manifest, as in other OCI tools.
-pub fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
-    if is_reference(name) {
-        let reference: Reference = name.parse()?;
-        opened_files::record_plugin(name);
-        let registry_cache = cache_dir().map(|directory| directory.join("registry"));
-        let fetched = oci_registry::fetch(&reference, registry_cache)?;
-        return Ok(ResolvedComponent {
-            label: reference.to_string(),
-            bytes: fetched.component.clone(),
-            is_builtin: false,
-            reference: Some(reference.with_digest(&fetched.digest).to_string()),
-        });
-    }
-    let unpinned_name = strip_digest(name);
-    let component = resolve_local(unpinned_name)?;
-    if let Some((_, expected)) = name.split_once(DIGEST_SEPARATOR) {
-        let digest = sha256(&component.bytes);
-        if !digest.eq_ignore_ascii_case(expected) {
-            bail!(
-                "plugin {unpinned_name} does not match its pinned digest: expected sha256:{expected}, found sha256:{digest}"
-            );
-        }
-    }
-    Ok(component)
-}
-
-/// Returns whether `name` is the name of a built-in or installed plugin.
-#[must_use]
-pub fn is_known_name(name: &str) -> bool {
-    kperf_plugins::find(strip_digest(name)).is_some() || installed::is_installed(name)
-}
-
 /// Returns whether `name` refers to a plugin in a registry.
 #[must_use]
 pub fn is_reference(name: &str) -> bool {
@@ -272,74 +233,6 @@ pub fn interfaces(plugin: &Plugin, exported: bool) -> Vec<String> {
         .filter(|interface| interface.exported == exported)
         .map(|interface| format!("{}@{}", interface.name, interface.version))
         .collect()
-}
-
-fn resolve_local(name: &str) -> anyhow::Result<ResolvedComponent> {
-    let path = Path::new(name);
-    let is_path = name.contains('/');
-    if (is_path || name.ends_with(".wasm")) && path.is_file() {
-        opened_files::record(path);
-        let max_bytes = Limits::default().component_bytes;
-        let bytes = path
-            .canonicalize()
-            .and_then(|path| untrusted_file::read(&path, max_bytes))
-            .with_context(|| format!("cannot read plugin file {name}"))?;
-        return Ok(ResolvedComponent {
-            label: name.to_owned(),
-            bytes,
-            is_builtin: false,
-            reference: None,
-        });
-    }
-    if is_path {
-        // The message omits the URL, which may contain credentials.
-        if name.contains("://") {
-            bail!(
-                "cannot load a plugin from this URL: download the file and specify its path, \
-                 or specify a plugin in a registry as oci://HOST/NAME:TAG"
-            );
-        }
-        let first = name.split('/').next().unwrap_or_default();
-        if first.trim_matches('.').contains(['.', ':']) {
-            bail!("plugin file {name} not found; for a plugin in a registry, use oci://{name}");
-        }
-    } else if let Some(builtin) = kperf_plugins::find(name) {
-        return Ok(ResolvedComponent {
-            label: builtin.name.to_owned(),
-            bytes: builtin.wasm(),
-            is_builtin: true,
-            reference: None,
-        });
-    } else if let Some(directory) = installed::directory()
-        && let Some(plugin) = directory.find(name)?
-    {
-        opened_files::record_plugin(name);
-        return Ok(ResolvedComponent {
-            label: plugin.manifest.name.clone(),
-            bytes: directory.read_component(&plugin)?,
-            is_builtin: false,
-            reference: is_reference(&plugin.source).then_some(plugin.source),
-        });
-    }
-    if path.is_file() {
-        bail!(
-            "unknown built-in plugin `{name}`; to use the local file of that name, specify ./{name}"
-        );
-    }
-    if let Some(suggestion) = path_suggestions::similar_component(path) {
-        let suggestion = Path::new(".")
-            .join(suggestion)
-            .components()
-            .collect::<PathBuf>();
-        bail!(
-            "plugin file {name} not found; did you mean {}?",
-            suggestion.display()
-        );
-    }
-    if is_path {
-        bail!("plugin file {name} not found");
-    }
-    Err(UnknownPlugin::new(name).into())
 }
 
 /// Returns `$KPERF_CACHE_DIR`, where an empty value disables the cache. The default is `kperf-host/plugins` in

@@ -50,7 +50,7 @@ use super::{
     overrides::Overrides,
     variables,
 };
-use crate::plugins::{file_access::FileAccess, lockfile::Lock};
+use crate::plugins::{PluginLoader, file_access::FileAccess, lockfile::Lock};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContentType {
@@ -279,9 +279,9 @@ impl RequestSpec {
     }
 
     /// Returns whether a lock file can pin the plugin. Built-in plugins need no lock.
-    pub fn is_lockable(&self) -> bool {
+    pub fn is_lockable(&self, loader: &PluginLoader) -> bool {
         match &self.plugin {
-            PluginRef::Name(name) => crate::plugins::installed::is_installed(name),
+            PluginRef::Name(name) => loader.installed().contains(name),
             PluginRef::Path(_) | PluginRef::Reference(_) => true,
         }
     }
@@ -394,16 +394,16 @@ impl Profile {
     }
 
     /// The files that plugins may read.
-    pub fn files(&self) -> FileAccess {
+    pub fn files(&self, loader: &PluginLoader) -> FileAccess {
         let profile_path = self.document.as_ref().map(|document| &*document.file);
-        let default_files = || FileAccess::new(None, profile_path);
+        let default_files = || FileAccess::new(loader, None, profile_path);
         self.files.clone().unwrap_or_else(default_files)
     }
 
     /// Applies `--files`.
-    pub fn set_files_directory(&mut self, directory: Option<&Path>) {
+    pub fn set_files_directory(&mut self, loader: &PluginLoader, directory: Option<&Path>) {
         let profile_path = self.document.as_ref().map(|document| &*document.file);
-        self.files = Some(FileAccess::new(directory, profile_path));
+        self.files = Some(FileAccess::new(loader, directory, profile_path));
     }
 
     /// Reads the lock file next to the profile, which pins its plugins. Returns an empty lock if there is no such file.

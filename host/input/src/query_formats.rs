@@ -15,42 +15,45 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
-use crate::plugins::{
-    Plugins,
-    catalog::{CatalogEntry, catalog},
-};
+use crate::plugins::{PluginLoader, Plugins, catalog::CatalogEntry};
 
 const MAX_CONVERTED_BYTES: usize = 32 << 20;
 
 /// Returns the exporter that converts a parsed file, or `None` if the file should be in the host's own format.
-pub fn find_converter(file: &Value) -> Option<&'static str> {
+pub fn find_converter(file: &Value, loader: &PluginLoader) -> Option<String> {
     if file.get("queries").is_some() {
         return None;
     }
     let first_item = file.get(0);
     find_declaration(
+        loader,
         |key| file.get(key).is_some(),
         |key| first_item.is_some_and(|item| item.get(key).is_some()),
     )
-    .map(|entry| entry.name.as_str())
+    .map(|entry| entry.name.clone())
 }
 
 /// Returns the exporter that converts a file with these top-level keys, which need not be valid YAML.
-pub fn detect_converter(keys: &[String], text: &str) -> Option<&'static CatalogEntry> {
+pub fn detect_converter<'a>(
+    keys: &[String],
+    text: &str,
+    loader: &'a PluginLoader,
+) -> Option<&'a CatalogEntry> {
     let has_key = |key: &str| keys.iter().any(|candidate| candidate == key);
     let item_keys: Vec<&str> = text
         .lines()
         .filter_map(|line| Some(line.strip_prefix("- ")?.split_once(':')?.0))
         .collect();
-    find_declaration(has_key, |key| item_keys.contains(&key))
+    find_declaration(loader, has_key, |key| item_keys.contains(&key))
 }
 
 /// Built-in plugins come first in the catalog, so an installed plugin cannot take over their files.
 fn find_declaration(
+    loader: &PluginLoader,
     has_key: impl Fn(&str) -> bool,
     has_item_key: impl Fn(&str) -> bool,
-) -> Option<&'static CatalogEntry> {
-    catalog().iter().find(|entry| {
+) -> Option<&CatalogEntry> {
+    loader.catalog().entries().find(|entry| {
         let declared = &entry.manifest.declarations.query_files;
         entry.manifest.world == World::Exporter
             && (declared.any_key.iter().any(|key| has_key(key))

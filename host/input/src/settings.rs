@@ -13,6 +13,7 @@ use serde_json::{Map, Value};
 
 pub use self::origin::Origin;
 use super::{field_types::value_at, overrides::unqualified, warning::Warning};
+use crate::plugins::opened_files::OpenedFiles;
 
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
@@ -100,10 +101,10 @@ impl Replacement {
 
 impl Settings {
     /// Returns a warning for each replaced setting and, with `includes_unread`, for each variable that nothing reads.
-    pub fn without_effect(&self, includes_unread: bool) -> Vec<Warning> {
+    pub fn without_effect(&self, includes_unread: bool, opened: &OpenedFiles) -> Vec<Warning> {
         let mut warnings = Vec::from_iter(self.replacements().iter().map(Replacement::to_warning));
         if includes_unread {
-            warnings.extend(self.unread_variables().into_values());
+            warnings.extend(self.unread_variables(opened).into_values());
         }
         warnings
     }

@@ -49,9 +49,9 @@ impl Resolver<'_> {
                     .load_argument(name)
                     .with_context(|| flag("--plugin", name))
                     .or_exit(Exit::Plugin)?;
-                detect_plugin_file_kind(file, name, &plugin)
+                detect_plugin_file_kind(file, name, &plugin, self.plugins.loader())
             }
-            ([file], None) => detect_file_kind(file),
+            ([file], None) => detect_file_kind(file, self.plugins.loader()),
             _ => return Ok(None),
         };
         kind.map(Some).or_exit(Exit::Usage)
@@ -105,7 +105,11 @@ impl Resolver<'_> {
                 .parameters
                 .to_overrides()
                 .or_exit(Exit::Usage)?,
-            files: FileAccess::new(self.request.files.as_deref(), config_file),
+            files: FileAccess::new(
+                self.plugins.loader(),
+                self.request.files.as_deref(),
+                config_file,
+            ),
         })
     }
 
@@ -169,7 +173,7 @@ impl Resolver<'_> {
             name: workload.plugin,
             config_file: config_file.map(Path::to_owned),
             overrides: Overrides(overrides),
-            files: FileAccess::new(root.as_deref(), config_file)
+            files: FileAccess::new(self.plugins.loader(), root.as_deref(), config_file)
                 .with_working_directory(working_directory)
                 .with_input_file(input_file),
         })
@@ -224,7 +228,7 @@ impl Resolver<'_> {
     /// that plugin's configuration.
     fn check_for_credentials(&self, file: &Path) -> anyhow::Result<()> {
         self.request.register_credentials();
-        let files = FileAccess::new(None, None)
+        let files = FileAccess::new(self.plugins.loader(), None, None)
             .untrusted()
             .with_input_file(Some(file.to_owned()));
         let name = file.file_name().unwrap_or_default().to_string_lossy();

@@ -72,7 +72,7 @@ pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
     let mut resolver = Resolver::new(request, request.new_plugins()?, warn);
     let kind = resolver.detect_input()?;
     match multiple_runs::split(request, kind.as_ref())? {
-        Some(runs) => multiple_runs::run(runs, &live),
+        Some(runs) => multiple_runs::run(runs, request.loader(), &live),
         None => {
             earlier_reports::confirm_single_run();
             Ok(resolver.resolve(kind)?.run(live)?.exit)
@@ -199,7 +199,8 @@ impl<'a> Resolver<'a> {
         let warn = &mut |warning| review.add(warning);
         let mut plan = Resolver::new(request, self.plugins, warn).workload(kind)?;
         // An experiment checks the variables of all its variants and commands together.
-        review.extend(plan.job.settings.without_effect(!request.is_in_experiment));
+        let (settings, opened) = (&plan.job.settings, request.loader().opened_files());
+        review.extend(settings.without_effect(!request.is_in_experiment, opened));
         review.extend(request.warnings.iter().cloned());
         let used = UsedFeatures::from_plan(&plan, request);
         let unused_flags = used.check_flags(&request.given_flags)?;
@@ -278,6 +279,7 @@ impl<'a> Resolver<'a> {
                     request.files.as_deref(),
                     &request.parameters.reread(),
                     common,
+                    request.loader(),
                 )
                 .or_exit(Exit::Usage)?;
         }

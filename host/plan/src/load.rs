@@ -132,7 +132,7 @@ impl Resolver<'_> {
             profile::read(path, request.parameters.is_lenient, &overrides).or_exit(Exit::Usage)?;
         self.warn_all(&parsed.warnings);
         let mut profile = parsed.profile;
-        profile.set_files_directory(request.files.as_deref());
+        profile.set_files_directory(request.loader(), request.files.as_deref());
         profile.has_kperf_defaults = request.is_kperf_command;
         if request.is_kperf_command {
             self.warn_all(&profile.apply_kperf_shares().or_exit(Exit::Usage)?);
@@ -233,11 +233,12 @@ impl Resolver<'_> {
         }
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
         self.report_all(resolved.warnings.iter().cloned());
-        let mut job = self.job(
-            &profile.common,
-            &profile.files(),
-            Setup::from_profile(&profile)?,
-        )?;
+        let loader = self.request.loader();
+        let (files, setup) = (
+            profile.files(loader),
+            Setup::from_profile(&profile, loader)?,
+        );
+        let mut job = self.job(&profile.common, &files, setup)?;
         let mut phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
         if schedule == Schedule::Generator
             && profile.flags.total.is_none()

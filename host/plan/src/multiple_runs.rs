@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow};
 use kperf_input::{
     format_detection::{FileKind, SuiteTest, detect_file_kind},
-    plugins::{file_access::FileAccess, opened_files, shorthands},
+    plugins::{PluginLoader, file_access::FileAccess, shorthands},
 };
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
@@ -18,7 +18,11 @@ use super::{Input, Mode, Resolver, RunRequest, Warning, input_file::relative_pat
 
 /// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
 /// exit code that takes precedence.
-pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Result<Exit, ExitError> {
+pub(super) fn run(
+    mut runs: Vec<(String, RunRequest)>,
+    loader: &PluginLoader,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
     if has_siblings {
@@ -27,7 +31,9 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
         track_outputs(&empty_logs)?;
         track_outputs(&runs)?;
         signals::allow_exit();
-        check_all(&runs[1..])?;
+        // The files of later runs must not count as files of the first run.
+        let (checked, _) = loader.opened_files().isolate(|| check_all(&runs[1..]));
+        checked?;
         earlier_reports::replace();
         if runs
             .iter()
@@ -37,7 +43,6 @@ pub(super) fn run(mut runs: Vec<(String, RunRequest)>, live: &LiveView) -> Resul
         {
             live.warn("each log is replayed alone, one after another; for the combined load of several API servers, merge their logs by time: jq -r '.stageTimestamp + \" \" + tojson' LOGS | sort -u > merged.log");
         }
-        opened_files::take();
     }
     let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
     for (number, (name, request)) in (1..).zip(runs) {
@@ -100,7 +105,7 @@ fn remove_empty_logs(runs: &mut Vec<(String, RunRequest)>) -> Vec<(String, RunRe
     let (empty, mut others): (Vec<_>, Vec<_>) = runs
         .iter()
         .cloned()
-        .partition(|(_, request)| request.input.file().is_some_and(is_empty));
+        .partition(|(_, request)| has_empty_file(request));
     if others.is_empty() || !others.iter().all(|(_, request)| is_audit_log(request)) {
         return Vec::new();
     }
@@ -112,8 +117,11 @@ fn remove_empty_logs(runs: &mut Vec<(String, RunRequest)>) -> Vec<(String, RunRe
     empty
 }
 
-fn is_empty(file: &Path) -> bool {
-    let error = detect_file_kind(file)
+fn has_empty_file(request: &RunRequest) -> bool {
+    let Some(file) = request.input.file() else {
+        return false;
+    };
+    let error = detect_file_kind(file, request.loader())
         .err()
         .and_then(|error| error.downcast::<FileError>().ok());
     error.is_some_and(|error| matches!(error.problem, FileErrorKind::Empty))
@@ -193,7 +201,7 @@ fn check_third_party_suite(request: &RunRequest, tests: &[SuiteTest]) -> anyhow:
         "the suite of a third-party plugin requires --files DIR, a directory that contains the files of all tests",
     )?;
     request.register_credentials();
-    let files = FileAccess::new(Some(directory), None).untrusted();
+    let files = FileAccess::new(request.loader(), Some(directory), None).untrusted();
     for test in tests {
         for path in std::iter::once(&test.file).chain(&test.variable_files) {
             files

@@ -11,7 +11,7 @@ use kperf_engine::config::EngineConfig;
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_input::{
     overrides::{Overrides, Parameters},
-    plugins::Plugins,
+    plugins::{PluginLoader, Plugins},
     profile::LoadSpec,
 };
 use kperf_monitoring::server_metrics::{ServerMetrics, prometheus::ClientConfig};
@@ -165,10 +165,15 @@ impl RunRequest {
         self.deletes_load_objects || key.unwrap_or(!self.is_kperf_command)
     }
 
+    pub fn loader(&self) -> &PluginLoader {
+        &self.invocation.plugins
+    }
+
     pub fn new_plugins(&self) -> Result<Plugins, ExitError> {
-        let plugins = self
-            .plugin_memory_mib
-            .map_or_else(Plugins::new, Plugins::with_memory);
+        let plugins = match self.plugin_memory_mib {
+            Some(mib) => Plugins::with_memory(self.loader(), mib),
+            None => Plugins::new(self.loader()),
+        };
         Ok(plugins
             .or_exit(Exit::Failure)?
             .sending_load(self.mode == Mode::Execute))

@@ -108,7 +108,8 @@ impl GroupRequest {
                 // An untrusted file must not be able to send local files to the cluster.
                 file.profile.files = Some(FileAccess::none());
             } else {
-                file.profile.set_files_directory(self.run.files.as_deref());
+                file.profile
+                    .set_files_directory(self.run.loader(), self.run.files.as_deref());
             }
             resolver.warn_all(&file.warnings);
             resolver.warn_all(&file.profile.apply_kperf_shares().or_exit(Exit::Usage)?);
@@ -121,7 +122,7 @@ impl GroupRequest {
             }
             record_flags(&mut file, options);
             resolver.report_all(file.profile.resolve().or_exit(Exit::Usage)?.warnings);
-            let files = file.profile.files();
+            let files = file.profile.files(self.run.loader());
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
             protect_inputs(&job.outputs, &self.protected_files(uris))?;
             job.deletes_load_objects = self.run.cleans_up_loads(file.profile.cleanup);
@@ -153,7 +154,8 @@ impl GroupRequest {
                 object_hints::warnings(group.phases(), false),
                 group.setup.warnings(),
                 // Another group may use a variable.
-                job.settings.without_effect(uris.len() == 1),
+                job.settings
+                    .without_effect(uris.len() == 1, self.run.loader().opened_files()),
             ];
             warnings.extend(about_input.iter().flatten().map(Warning::to_string));
             live.warn_all(&warnings);

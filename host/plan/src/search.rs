@@ -345,11 +345,12 @@ impl Resolver<'_> {
         self.assign_scope(&mut profile);
         // Validate the profile here, because errors from the plugin cannot include line numbers.
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
-        let mut job = self.job(
-            &profile.common,
-            &profile.files(),
-            Setup::from_profile(&profile)?,
-        )?;
+        let loader = self.request.loader();
+        let (files, setup) = (
+            profile.files(loader),
+            Setup::from_profile(&profile, loader)?,
+        );
+        let mut job = self.job(&profile.common, &files, setup)?;
         let phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
         self.warn_about_counts_per_runner(&phases);
         check_shards(None, resolved.conns, &phases, false)?;

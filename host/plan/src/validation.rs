@@ -71,7 +71,11 @@ impl Resolver<'_> {
         let warn = &mut |warning| review.add(warning);
         let plan =
             Resolver::new(self.request, self.plugins, warn).load(profile, Schedule::Profile)?;
-        review.extend(plan.job.settings.without_effect(true));
+        review.extend(
+            plan.job
+                .settings
+                .without_effect(true, self.request.loader().opened_files()),
+        );
         review.finish().map(drop).or_exit(Exit::Usage)
     }
 
@@ -102,7 +106,7 @@ impl Resolver<'_> {
         self.warn_all(&group.profile.apply_kperf_shares().or_exit(Exit::Usage)?);
         group
             .profile
-            .set_files_directory(self.request.files.as_deref());
+            .set_files_directory(self.request.loader(), self.request.files.as_deref());
         // The flags of `rg run` may supply the image and the grants later.
         let options = GroupOptions {
             image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),

@@ -82,7 +82,7 @@ impl PreparedLoad {
 impl Simulation {
     /// Validates the manifests of the set-up.
     pub fn validate(&self) -> Result<(), ExitError> {
-        Setup::from_profile(&self.profile("", None)).map(drop)
+        Setup::from_profile(&self.profile("", None), &self.invocation.plugins).map(drop)
     }
 
     /// The profile of a run with one generator.
@@ -130,7 +130,7 @@ impl Simulation {
         common.setup.splice(..0, self.setup.iter().cloned());
         let setup = match plugin.manifest().declarations.common_keys {
             Some(_) => Setup::for_benchmark(plugin, &common, files, None)?,
-            None => Setup::from_profile(&self.profile("", None))?,
+            None => Setup::from_profile(&self.profile("", None), &self.invocation.plugins)?,
         };
         let job = Job {
             setup,

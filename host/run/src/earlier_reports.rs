@@ -14,7 +14,7 @@ use std::{
 };
 
 use kperf_engine::{phase_result::EndReason, request::redaction::redact_output};
-use kperf_input::plugins::Plugins;
+use kperf_input::plugins::{PluginLoader, Plugins};
 use kperf_process::exit_code::{Exit, ExitError};
 use kperf_report::{Answer, Outcome, Report};
 use kperf_results::report_builder::{self, ExtraResults, RunMetadata};
@@ -34,6 +34,7 @@ static OUTPUTS: LazyLock<Mutex<Outputs>> = LazyLock::new(Mutex::default);
 /// One lock covers all writes, so the command and the thread that handles signals never write at the same time.
 #[derive(Default)]
 struct Outputs {
+    loader: PluginLoader,
     /// Each run's outputs as written and its input files, until [`track`] is called.
     selected: Vec<(OutputSelection, Vec<PathBuf>)>,
     is_single_run: bool,
@@ -44,6 +45,11 @@ struct Outputs {
     awaiting_report: Vec<ExportTarget>,
     labels: Vec<(String, String)>,
     result_file: Option<PathBuf>,
+}
+
+/// Sets the source of the exporters.
+pub fn set_loader(loader: &PluginLoader) {
+    OUTPUTS.lock().loader = loader.clone();
 }
 
 /// Sets the labels of the empty reports, by which tables group them.
@@ -171,7 +177,7 @@ impl Outputs {
 
     fn record_in_files(&mut self, result: Answer) {
         for (selection, inputs) in std::mem::take(&mut self.selected) {
-            let mut outputs = Plugins::new()
+            let mut outputs = Plugins::new(&self.loader)
                 .map(|mut plugins| selection.prepare_local(&mut plugins))
                 .unwrap_or_default();
             if protect_inputs(&outputs, &inputs).is_ok() {

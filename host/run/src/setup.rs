@@ -26,7 +26,7 @@ use kperf_cluster::{
 };
 use kperf_input::{
     common_keys::{CommonKeys, Readiness, SetupEntry, SetupObjects},
-    plugins::file_access::FileAccess,
+    plugins::{PluginLoader, file_access::FileAccess},
     profile::{Profile, RunScope},
 };
 use kperf_process::{
@@ -103,13 +103,13 @@ impl Step {
 
 impl Setup {
     /// Reads and validates the manifests of a profile's `setup`. Needs no cluster.
-    pub fn from_profile(profile: &Profile) -> Result<Self, ExitError> {
+    pub fn from_profile(profile: &Profile, loader: &PluginLoader) -> Result<Self, ExitError> {
         let setup = Self {
             scope: profile.resolved_scope(),
             ..Self::in_namespace(profile.scope.namespace.clone())
         };
         setup
-            .read(&profile.common, &profile.files())
+            .read(&profile.common, &profile.files(loader))
             .or_exit(Exit::Usage)
     }
 

@@ -14,7 +14,6 @@ use anyhow::anyhow;
 use clap::{Args, FromArgMatches as _};
 use kperf_cluster::provisioning::nodepool::KWOK_IMAGE;
 use kperf_experiment::Experiment;
-pub use kperf_input::plugins::catalog::scenarios;
 use kperf_input::{
     overrides::Override,
     plugins::{Plugins, shorthands, suggest_only},
@@ -33,6 +32,7 @@ use kperf_run::{
 use kperf_runtime::World;
 use kperf_workloads::benchmark::{KperfResult, PoolPlacement};
 
+pub(super) use self::args::list_scenarios;
 pub use self::{args::BenchArgs, schema_flags::command};
 use crate::cli::{
     EngineArgs, LoadArgs,
@@ -43,9 +43,12 @@ use crate::cli::{
 };
 
 pub fn run(args: &BenchArgs, invocation: &Invocation, live: LiveView) -> Result<Exit, ExitError> {
+    let Some(name) = &args.scenario else {
+        let error = BenchArgs::missing_scenario_error(&invocation.plugins);
+        return Ok(super::usage_errors::print(&error));
+    };
     signals::defer_exit();
-    let name = &args.scenario;
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let manifest = plugins
         .manifest(name)
         .map_err(|error| suggest_only(error, |world| world == World::Benchmark))
@@ -54,7 +57,7 @@ pub fn run(args: &BenchArgs, invocation: &Invocation, live: LiveView) -> Result<
         bail_usage!(
             "`{name}` is {}, not a benchmark; available scenarios: {}",
             manifest.world.with_article(),
-            scenarios().join(", ")
+            invocation.plugins.catalog().scenarios().join(", ")
         );
     }
     let argv = std::iter::once("bench".into()).chain(args.flags.iter().cloned());

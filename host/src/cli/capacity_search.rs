@@ -32,6 +32,7 @@ fn to_request(args: &SearchArgs, invocation: &Invocation) -> Result<RunRequest, 
         args.file.as_slice(),
         args.plugin.clone(),
         args.config.clone(),
+        &invocation.plugins,
     )?;
     let mut request = args.run.to_request(invocation, input)?;
     args.allow.add_to(&mut request);

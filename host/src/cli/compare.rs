@@ -20,6 +20,7 @@ use kperf_results::{
     terminal_summary::{Field, Layout, ResultLine, SIMULATOR_NOTICE, Tone, write_findings},
 };
 use kperf_run::{
+    Invocation,
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
@@ -33,12 +34,16 @@ mod comparison_table;
 mod history_table;
 mod inputs;
 
-pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    args: &CompareArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     if args.history {
-        return run_history(args, live);
+        return run_history(args, invocation, live);
     }
     let (before, after) = args.report_paths().or_exit(Exit::Usage)?;
-    let outputs = args.prepare_outputs()?;
+    let outputs = args.prepare_outputs(invocation)?;
     let (before, after) = inputs::read_sides(before, after)?;
     let mut comparison = compare(&before, &after, &args.tolerances);
     if args.fails_on_inconclusive() {
@@ -63,8 +68,12 @@ pub fn run(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
     finish(&view, outputs, report, live)
 }
 
-fn run_history(args: &CompareArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let outputs = args.prepare_outputs()?;
+fn run_history(
+    args: &CompareArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let outputs = args.prepare_outputs(invocation)?;
     let runs = inputs::read_history(&args.before)?;
     let mut history = history(&runs, &args.tolerances);
     if args.fails_on_inconclusive() {
@@ -264,8 +273,8 @@ impl CompareArgs {
             .unwrap_or(!self.tolerances.is_empty())
     }
 
-    fn prepare_outputs(&self) -> Result<Vec<ExportTarget>, ExitError> {
-        let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    fn prepare_outputs(&self, invocation: &Invocation) -> Result<Vec<ExportTarget>, ExitError> {
+        let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
         let outputs = output_flags::prepare(&self.output, &mut plugins)?;
         for side in [&self.before, &self.after] {
             output_flags::protect_inputs(&outputs, &expand_paths(side)?)?;

@@ -10,6 +10,7 @@ use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
+use kperf_run::Invocation;
 
 use crate::cli::Cli;
 
@@ -23,8 +24,8 @@ pub fn completions(args: &CompletionsArgs) -> Result<Exit, ExitError> {
 }
 
 /// Prints the main man page, or writes all man pages to a directory.
-pub fn man(args: &ManArgs) -> Result<Exit, ExitError> {
-    let mut root = Cli::command();
+pub fn man(args: &ManArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let mut root = Cli::with_help(&invocation.plugins);
     // Building propagates global flags and full command names to the subcommands.
     root.build();
     let Some(directory) = &args.folder else {

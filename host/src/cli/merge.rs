@@ -14,14 +14,17 @@ use kperf_results::{
     merge::{self, Merged, Options, merge_all},
     threshold::ThresholdSpec,
 };
-use kperf_run::output::{live_progress::LiveView, run_exporters::Exporters};
+use kperf_run::{
+    Invocation,
+    output::{live_progress::LiveView, run_exporters::Exporters},
+};
 
 use crate::cli::{
     common_flags::parse_thresholds,
     output_flags::{self, OutputArgs},
 };
 
-pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &MergeArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
     let extra_thresholds = parse_thresholds(&args.thresholds)?;
     for spec in &extra_thresholds {
         if let Some(problem) = spec.merged_reports_problem() {
@@ -29,7 +32,7 @@ pub fn run(args: &MergeArgs, live: &LiveView) -> Result<Exit, ExitError> {
             return Err(anyhow!("{flag}: {problem}")).or_exit(Exit::Usage);
         }
     }
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let files = expand_paths(&args.files)?;
     // The merged report may replace one of its inputs, so that results can accumulate in one file. A third-party

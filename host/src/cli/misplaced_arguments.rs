@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use kperf_input::plugins::{is_known_name, is_reference, shorthands};
+use kperf_input::plugins::{PluginLoader, is_reference, shorthands};
 use kperf_plan::Input;
 use kperf_process::exit_code::{ExitError, bail_usage};
 use kperf_run::output::url_redaction::{is_url, redact_urls};
@@ -19,10 +19,11 @@ pub(super) fn to_input(
     files: &[PathBuf],
     plugin: Option<String>,
     config: Option<PathBuf>,
+    loader: &PluginLoader,
 ) -> Result<Input, ExitError> {
     files
         .iter()
-        .try_for_each(|file| check_file(file, command))?;
+        .try_for_each(|file| check_file(file, command, loader))?;
     plugin
         .iter()
         .try_for_each(|name| check_plugin(name, command))?;
@@ -35,7 +36,7 @@ pub(super) fn to_input(
     })
 }
 
-fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
+fn check_file(file: &Path, command: &str, loader: &PluginLoader) -> Result<(), ExitError> {
     let name = file.to_string_lossy();
     if file.exists() && !name.ends_with(".wasm") {
         return Ok(());
@@ -46,7 +47,7 @@ fn check_file(file: &Path, command: &str) -> Result<(), ExitError> {
             redact_urls(&name)
         );
     }
-    if name.ends_with(".wasm") || is_reference(&name) || is_known_name(&name) {
+    if name.ends_with(".wasm") || is_reference(&name) || loader.is_known_name(&name) {
         bail_usage!(
             "{name} is a plugin, not an input file; use `kperf-host {command} {}`",
             flag("--plugin", &name)

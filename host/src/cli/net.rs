@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use kperf_process::exit_code::{Exit, ExitError};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 
 pub mod launch;
 pub mod local_run;
@@ -16,14 +16,18 @@ pub mod worker;
 
 pub use parse_tool_output::to_json;
 
-pub fn run(command: NetCommand, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    command: NetCommand,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     match command {
-        NetCommand::Run(args) => local_run::run(&args, live),
+        NetCommand::Run(args) => local_run::run(&args, invocation, live),
         NetCommand::Worker(args) => worker::run(*args),
-        NetCommand::Orchestrator(args) => orchestrator::run(&args, live),
-        NetCommand::Launch(args) => launch::run(*args, live),
-        NetCommand::Report(args) => report_command::run(&args),
-        NetCommand::Parse(args) => parse_tool_output::run(&args),
+        NetCommand::Orchestrator(args) => orchestrator::run(&args, invocation, live),
+        NetCommand::Launch(args) => launch::run(*args, invocation, live),
+        NetCommand::Report(args) => report_command::run(&args, invocation),
+        NetCommand::Parse(args) => parse_tool_output::run(&args, invocation),
     }
 }
 

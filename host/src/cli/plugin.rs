@@ -20,20 +20,21 @@ use kperf_run::Invocation;
 use serde_json::Value;
 
 pub fn run(command: &PluginCommand, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let loader = &invocation.plugins;
     match command {
-        PluginCommand::List(args) => list::run(args),
-        PluginCommand::Search(args) => search::run(args),
-        PluginCommand::Inspect(args) => inspect::run(args),
+        PluginCommand::List(args) => list::run(args, loader),
+        PluginCommand::Search(args) => search::run(args, loader),
+        PluginCommand::Inspect(args) => inspect::run(args, loader),
         PluginCommand::Test(args) => test_command::run(args, invocation),
         PluginCommand::New(args) => new_project::run(args),
         PluginCommand::UpdateSdk(args) => update_sdk::run(args),
-        PluginCommand::Component(args) => componentize::run(args),
-        PluginCommand::Compile(args) => compile::run(args),
-        PluginCommand::Install(args) => install::install(args),
-        PluginCommand::Uninstall(args) => install::uninstall(args),
-        PluginCommand::Pull(args) => pull_push_lock::pull(args),
-        PluginCommand::Push(args) => pull_push_lock::push(args),
-        PluginCommand::Lock(args) => pull_push_lock::lock(args),
+        PluginCommand::Component(args) => componentize::run(args, loader),
+        PluginCommand::Compile(args) => compile::run(args, loader),
+        PluginCommand::Install(args) => install::install(args, loader),
+        PluginCommand::Uninstall(args) => install::uninstall(args, loader),
+        PluginCommand::Pull(args) => pull_push_lock::pull(args, loader),
+        PluginCommand::Push(args) => pull_push_lock::push(args, loader),
+        PluginCommand::Lock(args) => pull_push_lock::lock(args, loader),
     }
 }
 

@@ -14,7 +14,7 @@ use kperf_results::{
     overall_result::ConclusionInputs,
     report_builder::{self, ExtraResults, RunMetadata},
 };
-use kperf_run::{earlier_reports, output::run_exporters::Exporters, run_id, signals};
+use kperf_run::{Invocation, earlier_reports, output::run_exporters::Exporters, run_id, signals};
 
 use super::{
     common_flags::LabelArgs,
@@ -22,14 +22,14 @@ use super::{
     prometheus_flags::PrometheusArgs,
 };
 
-pub fn run(args: &AuditArgs) -> Result<Exit, ExitError> {
+pub fn run(args: &AuditArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     signals::defer_exit();
     let labels = args.labels.parse()?;
     let inputs = args.prometheus.queries.as_slice();
     earlier_reports::set_labels(&labels);
     earlier_reports::track_selection(&args.output.to_selection(), inputs.to_vec());
     earlier_reports::confirm_single_run();
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let source = args
         .prometheus
         .access()

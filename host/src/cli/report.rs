@@ -15,7 +15,10 @@ use kperf_input::{
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_report::Report;
 use kperf_results::{overall_result, stored_report::SavedResults};
-use kperf_run::output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table};
+use kperf_run::{
+    Invocation,
+    output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table},
+};
 
 use crate::cli::{
     net::{measurement_flags::ThresholdArgs, report_command},
@@ -23,39 +26,41 @@ use crate::cli::{
     table_flags::TableArgs,
 };
 
-pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
+pub fn run(args: &ReportArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     let has_table_flags = !args.by.is_empty() || args.table != TableArgs::default();
     match args.paths.as_slice() {
-        [file] if !file.is_dir() && !has_table_flags => render_file(file, args),
+        [file] if !file.is_dir() && !has_table_flags => render_file(file, args, invocation),
         paths => render(
             tabulation::tabulate(paths, &args.by, &args.table.to_options())?,
             args,
+            invocation,
         ),
     }
 }
 
-fn render_file(file: &Path, args: &ReportArgs) -> Result<Exit, ExitError> {
+fn render_file(file: &Path, args: &ReportArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     let path = file.display();
     let saved = read_saved_results(file)
         .with_context(|| format!("cannot read a report from {path}"))
         .or_exit(Exit::Usage)?;
     match saved {
-        SavedResults::Report(report) => render(*report, args),
-        SavedResults::Network { has_tool: true } if file.is_file() => {
-            report_command::run(&report_command::ReportArgs {
+        SavedResults::Report(report) => render(*report, args, invocation),
+        SavedResults::Network { has_tool: true } if file.is_file() => report_command::run(
+            &report_command::ReportArgs {
                 results: file.to_owned(),
                 benchmark: None,
                 limits: ThresholdArgs::default(),
                 output: args.output.clone(),
-            })
-        }
+            },
+            invocation,
+        ),
         SavedResults::Network { .. } => bail_usage!(
             "{path} contains network results; render them with `kperf-host net report FILE --benchmark TOOL`"
         ),
     }
 }
 
-fn render(report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
+fn render(report: Report, args: &ReportArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     if let Some(threshold) = overall_result::contradicting_threshold(&report) {
         bail_usage!(
             "{}: corrupt or edited report: the outcome is `{}`, but threshold `{}` did not pass; use the original \
@@ -65,7 +70,7 @@ fn render(report: Report, args: &ReportArgs) -> Result<Exit, ExitError> {
             kperf_text::line(&threshold.expression)
         );
     }
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut outputs = args.output.to_selection().prepare(&mut plugins)?;
     if run_result::experiment::Table::from_report(&report).is_some() {
         prepare_for_table(&mut outputs)?;

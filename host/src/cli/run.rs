@@ -31,7 +31,13 @@ fn to_request(args: &RunArgs, invocation: &Invocation) -> Result<RunRequest, Exi
     let args = args.clone();
     let input = match args.profile {
         Some(path) => Input::Profile(path),
-        None => misplaced_arguments::to_input("run", &args.inputs, args.plugin, args.config)?,
+        None => misplaced_arguments::to_input(
+            "run",
+            &args.inputs,
+            args.plugin,
+            args.config,
+            &invocation.plugins,
+        )?,
     };
     let mut request = args.run.to_request(invocation, input)?;
     args.allow.add_to(&mut request);

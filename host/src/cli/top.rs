@@ -24,6 +24,7 @@ use kperf_results::{
     terminal_summary::render_traffic,
     traffic_summary::{Ranking, TrafficSummary},
 };
+use kperf_run::Invocation;
 use kperf_runtime::{DataFiles, Failure, OpenContext, PluginError, failure};
 use kperf_text::file::{self, FileError};
 use serde_json::{Value, json};
@@ -92,17 +93,17 @@ impl SortKey {
     }
 }
 
-pub fn run(args: &TopArgs) -> Result<Exit, ExitError> {
+pub fn run(args: &TopArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     let rankings: Vec<Ranking> = args.sort_by.iter().map(|key| key.ranking()).collect();
-    let summary = summarise(args)?.ranked(&rankings, args.limit.into());
+    let summary = summarise(args, invocation)?.ranked(&rankings, args.limit.into());
     let data = serde_json::to_value(&summary).or_exit(Exit::Failure)?;
     let text = render_traffic(&summary, &rankings, args.limit.into());
     table::print(args.output, &kperf_text::sanitise_json(&data), &text)?;
     Ok(Exit::Success)
 }
 
-fn summarise(args: &TopArgs) -> Result<TrafficSummary, ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+fn summarise(args: &TopArgs, invocation: &Invocation) -> Result<TrafficSummary, ExitError> {
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let plugin = plugins.load(shorthands::TOP).or_exit(Exit::Plugin)?;
     let name = match args.logs.as_slice() {
         [log] if log != Path::new("-") => log.display().to_string(),

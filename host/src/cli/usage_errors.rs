@@ -4,13 +4,17 @@
 use std::ffi::OsString;
 
 use clap::{CommandFactory as _, Parser as _};
+use kperf_input::plugins::PluginLoader;
 use kperf_process::{exit_code::Exit, terminal};
 use kperf_run::output::url_redaction::{is_url, redact_urls};
 
 use super::{Cli, flag_hints, rewrite_args::normalise_args};
 
 /// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
-pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {
+pub fn parse(
+    arguments: impl IntoIterator<Item = OsString>,
+    loader: &PluginLoader,
+) -> Result<Cli, Exit> {
     let arguments = normalise_args(arguments);
     if let Some(name) = exporter_with_detached_url(&arguments) {
         // The URL would be treated as an input file, whose name appears in many messages.
@@ -28,8 +32,14 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit>
             return Err(Exit::Usage);
         }
     }
+    // A valid command line needs no help pages, and so reads no manifests.
     Cli::try_parse_from(&arguments).map_err(|mut error| {
-        let mut root = Cli::command();
+        let mut root = Cli::with_help(loader);
+        if !error.use_stderr()
+            && let Err(help) = root.clone().try_get_matches_from(&arguments)
+        {
+            error = help;
+        }
         // Completes the names of the subcommands for their usage lines.
         root.build();
         let command = flag_hints::selected_command(&root, &arguments);

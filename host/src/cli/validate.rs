@@ -83,7 +83,7 @@ fn validate_file(
         to_request: &to_request,
         matches: None,
     };
-    let kind = detect_file_kind(file).or_exit(Exit::Usage)?;
+    let kind = detect_file_kind(file, &invocation.plugins).or_exit(Exit::Usage)?;
     result.set_kind(&kind);
     let options = ExperimentRequest {
         file: args.experiment.clone(),

@@ -21,7 +21,7 @@ use crate::{
         source_map::{item_path, key_path},
     },
     overrides::{Override, Overrides},
-    plugins::file_access::FileAccess,
+    plugins::{PluginLoader, file_access::FileAccess},
     variables,
     warning::Warning,
 };
@@ -85,6 +85,7 @@ impl Components {
         directory: Option<&Path>,
         overrides: &[Override],
         main: &CommonKeys,
+        loader: &PluginLoader,
     ) -> Result<(), ProfileError> {
         let path = Path::new(text);
         let document = if text.trim_start().starts_with('{') {
@@ -95,7 +96,7 @@ impl Components {
             let document = Document::parse(&file::read(path, Kind::CONFIGURATION)?, path, false)?;
             return self.add_file(
                 document,
-                &FileAccess::new(directory, Some(path)),
+                &FileAccess::new(loader, directory, Some(path)),
                 overrides,
                 main,
             );
@@ -106,7 +107,7 @@ impl Components {
         };
         // The command line needs no confirmation.
         let tokens_of_files = self.external_tokens.len();
-        self.add_entry(&document, &FileAccess::new(directory, None))?;
+        self.add_entry(&document, &FileAccess::new(loader, directory, None))?;
         self.external_tokens.truncate(tokens_of_files);
         Ok(())
     }

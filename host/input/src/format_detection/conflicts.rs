@@ -6,16 +6,22 @@
 use kperf_runtime::PluginManifest;
 
 use super::{FileHead, HostFormat, catalog_types};
-use crate::file_types::{FileType, file_types};
+use crate::{
+    file_types::{FileType, file_types},
+    plugins::PluginLoader,
+};
 
 /// Describes the first collision between a file type of the plugin and a built-in type. A malformed declaration has no
 /// collisions.
-pub fn conflicting_builtin_type(manifest: &PluginManifest) -> Option<String> {
-    let mut builtins = catalog_types();
+pub fn conflicting_builtin_type(
+    manifest: &PluginManifest,
+    loader: &PluginLoader,
+) -> Option<String> {
+    let mut builtins = catalog_types(loader);
     builtins.retain(|declared| declared.is_builtin);
     file_types(manifest).ok()?.iter().find_map(|file_type| {
         let samples = sample_files(file_type);
-        let builtin = match colliding_host_format(file_type, &samples) {
+        let builtin = match colliding_host_format(file_type, &samples, loader) {
             Some(format) => format!("`{}`", format.name()),
             None => {
                 let builtin = builtins
@@ -31,9 +37,15 @@ pub fn conflicting_builtin_type(manifest: &PluginManifest) -> Option<String> {
     })
 }
 
-fn colliding_host_format(file_type: &FileType, samples: &[FileHead]) -> Option<HostFormat> {
+fn colliding_host_format(
+    file_type: &FileType,
+    samples: &[FileHead],
+    loader: &PluginLoader,
+) -> Option<HostFormat> {
     let profile = FileHead::new("version: 1\nspecs:\n".to_owned());
-    let detected = samples.iter().find_map(HostFormat::detect);
+    let detected = samples
+        .iter()
+        .find_map(|sample| HostFormat::detect(sample, loader));
     detected.or_else(|| profile.matches(file_type).then_some(HostFormat::Profile))
 }
 

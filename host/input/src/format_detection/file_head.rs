@@ -19,6 +19,7 @@ use super::{catalog_types, suite};
 use crate::{
     file_types::{FileType, LineMatcher, is_key},
     open_file::open_finite,
+    plugins::PluginLoader,
     profile,
 };
 
@@ -44,7 +45,7 @@ impl FileHead {
         }
     }
 
-    pub(super) fn read(path: &Path) -> anyhow::Result<Self> {
+    pub(super) fn read(path: &Path, loader: &PluginLoader) -> anyhow::Result<Self> {
         // Reading a pipe here would consume the data before the actual parser runs.
         if std::fs::metadata(path).is_ok_and(|metadata| metadata.file_type().is_fifo()) {
             bail!(
@@ -53,7 +54,7 @@ impl FileHead {
             );
         }
         if let Ok(head) = read_head(path, MAX_LOG_BYTES)
-            && (!head.is_truncated || head.is_log())
+            && (!head.is_truncated || head.is_log(loader))
         {
             return Ok(head);
         }
@@ -64,8 +65,8 @@ impl FileHead {
         Ok(head)
     }
 
-    fn is_log(&self) -> bool {
-        let types = catalog_types();
+    fn is_log(&self, loader: &PluginLoader) -> bool {
+        let types = catalog_types(loader);
         let mut file_types = types.iter().map(|declared| &declared.file_type);
         file_types.any(|file_type| !file_type.lines.is_empty() && self.matches(file_type))
     }

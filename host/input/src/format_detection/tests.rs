@@ -15,7 +15,7 @@ fn manifest(types: Value) -> PluginManifest {
 
 /// The built-in types, and one type for each installed plugin.
 fn types_with(installed: &[(&str, Value)]) -> Vec<PluginFileType> {
-    let mut types = catalog_types();
+    let mut types = catalog_types(&PluginLoader::default());
     types.retain(|declared| declared.is_builtin);
     for (plugin, file_type) in installed {
         let entry = CatalogEntry {
@@ -49,7 +49,7 @@ fn detects_top_level_keys() {
 
 #[test]
 fn builtin_declarations_are_well_formed() {
-    for entry in catalog().iter().filter(|entry| entry.is_builtin) {
+    for entry in PluginLoader::default().catalog().entries() {
         assert_eq!(file_types(&entry.manifest).err(), None, "{}", entry.name);
     }
 }
@@ -107,7 +107,7 @@ fn finds_collisions_with_builtin_types() {
     let conflict = |mut file_type: Value| {
         let fields = file_type.as_object_mut().unwrap();
         fields.entry("name").or_insert("mine".into());
-        conflicting_builtin_type(&manifest(json!([file_type])))
+        conflicting_builtin_type(&manifest(json!([file_type])), &PluginLoader::default())
     };
     for (file_type, builtin) in [
         (json!({"keys": ["specs", "a"]}), "`load profile`"),

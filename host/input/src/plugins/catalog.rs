@@ -1,44 +1,52 @@
 //! The plugins that work by name, with their manifests. Reading the catalog compiles nothing.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use kperf_plugins::BuiltinPlugin;
 use kperf_runtime::{PluginManifest, Role};
 
+use super::installed::InstalledPlugin;
+
 #[derive(Clone, Debug)]
 pub struct CatalogEntry {
-    /// The name that [`super::resolve`] accepts.
+    /// The name that [`super::PluginLoader::resolve`] accepts.
     pub name: String,
     pub manifest: Arc<PluginManifest>,
     pub is_builtin: bool,
 }
 
-/// Returns the built-in plugins and then the installed plugins, each sorted by name.
-pub fn catalog() -> &'static [CatalogEntry] {
-    static CATALOG: LazyLock<Vec<CatalogEntry>> = LazyLock::new(|| {
+#[derive(Debug)]
+pub struct Catalog(Vec<CatalogEntry>);
+
+impl Catalog {
+    pub(super) fn new(installed: &[InstalledPlugin]) -> Self {
         let builtin = kperf_plugins::all().iter().filter_map(builtin_entry);
-        let installed = super::installed::all().iter().map(|plugin| CatalogEntry {
+        let installed = installed.iter().map(|plugin| CatalogEntry {
             name: plugin.manifest.name.clone(),
             manifest: Arc::clone(&plugin.manifest),
             is_builtin: false,
         });
-        builtin.chain(installed).collect()
-    });
-    &CATALOG
-}
+        Self(builtin.chain(installed).collect())
+    }
 
-/// Returns the names of the built-in scenarios, followed by the installed ones. Each group is sorted by `x-order`, then
-/// by name.
-pub fn scenarios() -> Vec<&'static str> {
-    let mut entries: Vec<&'static CatalogEntry> = catalog()
-        .iter()
-        .filter(|entry| entry.manifest.declarations.role == Some(Role::Scenario))
-        .collect();
-    entries.sort_by_key(|&entry| {
-        let order = entry.manifest.declarations.order.unwrap_or(u64::MAX);
-        (!entry.is_builtin, order, &entry.name)
-    });
-    entries.into_iter().map(|entry| &*entry.name).collect()
+    /// Returns the built-in plugins and then the installed plugins, each sorted by name.
+    pub fn entries(&self) -> impl Iterator<Item = &CatalogEntry> {
+        self.0.iter()
+    }
+
+    /// Returns the names of the built-in scenarios, followed by the installed ones. Each group is sorted by `x-order`,
+    /// then by name.
+    pub fn scenarios(&self) -> Vec<&str> {
+        let mut entries: Vec<&CatalogEntry> = self
+            .entries()
+            .filter(|entry| entry.manifest.declarations.role == Some(Role::Scenario))
+            .collect();
+        entries.sort_by_key(|&entry| {
+            let order = entry.manifest.declarations.order.unwrap_or(u64::MAX);
+            (!entry.is_builtin, order, &entry.name)
+        });
+        entries.into_iter().map(|entry| &*entry.name).collect()
+    }
 }
 
 /// Returns the manifest of the built-in plugin with this name or alias, without reading the whole catalog.

@@ -21,11 +21,12 @@ use kperf_text::{
     flag,
 };
 
+pub(super) use self::secret_scanner::ScannerCache;
 use self::{
     runner_files::GroupRole,
     secret_scanning_reader::{SecretGuard, denial_message},
 };
-use crate::plugins;
+use crate::plugins::{self, PluginLoader};
 
 /// The files of a directory that kubectl reads.
 const MANIFEST_EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
@@ -36,6 +37,8 @@ const MAX_BYTES: u64 = Kind::WORKLOAD.max_bytes();
 /// The files that a plugin may read, including the plugins of its loads.
 #[derive(Clone, Debug)]
 pub struct FileAccess {
+    /// Records the opened files, and knows the names of the installed plugins.
+    loader: PluginLoader,
     /// The directory from `--files`.
     explicit_root: Option<PathBuf>,
     /// The directory that a built-in plugin reads from without `--files`.
@@ -56,8 +59,9 @@ impl FileAccess {
     /// The access of the host, which [`Self::for_plugin`] narrows. `directory` is the value of `--files`. Without it, a
     /// built-in plugin may read below the directory of `config` or the working directory, because it only reads the files
     /// that its configuration names. An untrusted plugin may then read nothing.
-    pub fn new(directory: Option<&Path>, config: Option<&Path>) -> Self {
+    pub fn new(loader: &PluginLoader, directory: Option<&Path>, config: Option<&Path>) -> Self {
         Self {
+            loader: loader.clone(),
             explicit_root: directory.map(Path::to_owned),
             default_root: Some(parent_dir(config.unwrap_or(Path::new("")))),
             config_directory: config.map(parent_dir),
@@ -81,6 +85,7 @@ impl FileAccess {
     /// Allows no files.
     pub fn none() -> Self {
         Self {
+            loader: PluginLoader::default(),
             explicit_root: None,
             default_root: None,
             config_directory: None,
@@ -164,7 +169,7 @@ impl FileAccess {
             io::Result::Ok((file, metadata))
         };
         let (file, metadata) = open().map_err(|error| read_failure(&resolved, &error))?;
-        plugins::opened_files::record(&resolved);
+        self.loader.opened_files().add_path(&resolved);
         match known_credentials::secret_file_name(&metadata) {
             Some(secret) if !self.is_trusted => {
                 Err(failure("denied", denial_message(path, secret)))
@@ -179,7 +184,8 @@ impl FileAccess {
         if self.is_trusted {
             Box::new(content)
         } else {
-            Box::new(SecretGuard::new(content, path))
+            let scanner = self.loader.secret_scanner().clone();
+            Box::new(SecretGuard::new(content, path, scanner))
         }
     }
 
@@ -266,7 +272,7 @@ impl FileAccess {
     /// Checks a plugin name without a path in a benchmark's load. An untrusted benchmark gets `denied` unless the
     /// plugin is built in or installed, so that the result reveals nothing about local files.
     pub fn check_name(&self, name: &str) -> Result<(), Failure> {
-        if self.is_trusted || plugins::is_known_name(name) {
+        if self.is_trusted || self.loader.is_known_name(name) {
             return Ok(());
         }
         let name = name.escape_debug();

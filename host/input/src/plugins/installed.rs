@@ -9,7 +9,7 @@ use std::{
     fs::{self, File},
     io::{self, ErrorKind},
     path::{Path, PathBuf},
-    sync::{LazyLock, OnceLock},
+    sync::OnceLock,
 };
 
 use anyhow::{Context as _, anyhow, ensure};
@@ -26,61 +26,69 @@ const MAX_RECORD_BYTES: u64 = 4 << 20;
 #[derive(Debug)]
 pub struct PluginDirectory(PathBuf);
 
-static DIRECTORY: OnceLock<Option<PluginDirectory>> = OnceLock::new();
-
-/// Makes the user's installed plugins available. Only `main` calls this, so that tests which call the host in their own
-/// process do not depend on what the developer has installed.
-pub fn enable() {
-    DIRECTORY.get_or_init(PluginDirectory::from_environment);
+/// The plugins in the user's directory. The default has no directory.
+#[derive(Debug, Default)]
+pub struct InstalledPlugins {
+    directory: Option<PluginDirectory>,
+    records: OnceLock<Vec<InstalledPlugin>>,
 }
 
-/// Returns `None` if installed plugins are disabled.
-pub fn directory() -> Option<&'static PluginDirectory> {
-    DIRECTORY.get()?.as_ref()
-}
+impl InstalledPlugins {
+    pub(super) fn from_environment() -> Self {
+        Self {
+            directory: PluginDirectory::from_environment(),
+            records: OnceLock::new(),
+        }
+    }
 
-/// Returns the installed plugins, sorted by name. The first call warns about each plugin that cannot be used.
-pub fn all() -> &'static [InstalledPlugin] {
-    static INSTALLED: LazyLock<Vec<InstalledPlugin>> = LazyLock::new(read_all);
-    &INSTALLED
-}
+    /// Returns `None` if installed plugins are disabled.
+    pub fn directory(&self) -> Option<&PluginDirectory> {
+        self.directory.as_ref()
+    }
 
-fn read_all() -> Vec<InstalledPlugin> {
-    let Some(directory) = directory() else {
-        return Vec::new();
-    };
-    let names = directory.names().unwrap_or_else(|error| {
-        let path = directory.0.display();
-        terminal::warn(format_args!(
-            "cannot read the installed plugins in {path}: {error}"
-        ));
-        Vec::new()
-    });
-    let read = |name: &String| {
-        ensure!(
-            kperf_plugins::find(name).is_none(),
-            "the installed plugin {name} is ignored, because a built-in plugin has that name; remove it with \
+    /// Returns the plugins, sorted by name. The first call warns about each plugin that cannot be used.
+    pub fn all(&self) -> &[InstalledPlugin] {
+        self.records.get_or_init(|| self.read_all())
+    }
+
+    /// Returns whether `name` selects an installed plugin. A built-in plugin takes precedence.
+    pub fn contains(&self, name: &str) -> bool {
+        let name = super::strip_digest(name);
+        kperf_plugins::find(name).is_none()
+            && self
+                .directory()
+                .and_then(|directory| directory.record_path(name))
+                .is_some_and(|path| path.exists())
+    }
+
+    fn read_all(&self) -> Vec<InstalledPlugin> {
+        let Some(directory) = self.directory() else {
+            return Vec::new();
+        };
+        let names = directory.names().unwrap_or_else(|error| {
+            let path = directory.0.display();
+            terminal::warn(format_args!(
+                "cannot read the installed plugins in {path}: {error}"
+            ));
+            Vec::new()
+        });
+        let read = |name: &String| {
+            ensure!(
+                kperf_plugins::find(name).is_none(),
+                "the installed plugin {name} is ignored, because a built-in plugin has that name; remove it with \
              `kperf-host plugin uninstall {name}`"
-        );
-        directory.find(name)
-    };
-    let warn = |error: anyhow::Error| {
-        terminal::warn(format_args!("{error:#}"));
-        None
-    };
-    let plugins = names.iter().map(read);
-    plugins
-        .filter_map(|plugin| plugin.unwrap_or_else(warn))
-        .collect()
-}
-
-/// Returns whether `name` selects an installed plugin. A built-in plugin takes precedence.
-pub fn is_installed(name: &str) -> bool {
-    let name = super::strip_digest(name);
-    kperf_plugins::find(name).is_none()
-        && directory()
-            .and_then(|directory| directory.record_path(name))
-            .is_some_and(|path| path.exists())
+            );
+            directory.find(name)
+        };
+        let warn = |error: anyhow::Error| {
+            terminal::warn(format_args!("{error:#}"));
+            None
+        };
+        let plugins = names.iter().map(read);
+        plugins
+            .filter_map(|plugin| plugin.unwrap_or_else(warn))
+            .collect()
+    }
 }
 
 /// Returns the spelling of a name in the plugin directory; `-` and `_` are equivalent, as for built-in plugins. Returns

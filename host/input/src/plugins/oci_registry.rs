@@ -10,11 +10,7 @@ mod client;
 mod credentials;
 mod reference;
 
-use std::{
-    collections::BTreeMap,
-    path::PathBuf,
-    sync::{Arc, LazyLock},
-};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use anyhow::Context as _;
 use kperf_cluster::api::chunked_payload::sha256;
@@ -37,24 +33,27 @@ pub struct FetchedComponent {
     pub component: Vec<u8>,
 }
 
-/// The components that this process has fetched. A tag resolves to the same bytes until the process exits.
-static FETCHED: LazyLock<Mutex<BTreeMap<Reference, Arc<FetchedComponent>>>> =
-    LazyLock::new(Mutex::default);
+/// The components that a command has fetched. A tag resolves to the same bytes until the command ends.
+#[derive(Default)]
+pub(super) struct FetchedComponents(Mutex<BTreeMap<Reference, Arc<FetchedComponent>>>);
 
-/// Fetches the component for a reference. A reference by digest is downloaded once and cached in `cache_dir`. A tag is
-/// resolved by the registry each time; if the registry is unreachable, the last known digest is used.
-pub fn fetch(
-    reference: &Reference,
-    cache_dir: Option<PathBuf>,
-) -> anyhow::Result<Arc<FetchedComponent>> {
-    let mut fetched = FETCHED.lock();
-    if let Some(component) = fetched.get(reference) {
-        return Ok(Arc::clone(component));
+impl FetchedComponents {
+    /// Fetches the component for a reference. A reference by digest is downloaded once and cached in `cache_dir`. A tag is
+    /// resolved by the registry each time; if the registry is unreachable, the last known digest is used.
+    pub(super) fn get_or_fetch(
+        &self,
+        reference: &Reference,
+        cache_dir: Option<PathBuf>,
+    ) -> anyhow::Result<Arc<FetchedComponent>> {
+        let mut fetched = self.0.lock();
+        if let Some(component) = fetched.get(reference) {
+            return Ok(Arc::clone(component));
+        }
+        let cache = Cache(cache_dir);
+        let component = Arc::new(block_on(Fetcher::new(reference, cache).run())?);
+        fetched.insert(reference.clone(), Arc::clone(&component));
+        Ok(component)
     }
-    let cache = Cache(cache_dir);
-    let component = Arc::new(block_on(Fetcher::new(reference, cache).run())?);
-    fetched.insert(reference.clone(), Arc::clone(&component));
-    Ok(component)
 }
 
 /// Pushes a plugin to a registry, and returns the reference by digest.

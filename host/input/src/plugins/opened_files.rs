@@ -1,34 +1,56 @@
-//! Records the manifests, templates and plugin files that runs open, so that an experiment can detect changes to them.
+//! Records the manifests, templates and plugins that runs open. An experiment detects changes to them, and a variable
+//! has an effect if one of the files uses it.
 
 use std::{
     collections::BTreeSet,
+    mem::take,
     path::{Path, PathBuf},
 };
 
 use parking_lot::Mutex;
 
-static PATHS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
-static PLUGINS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+#[derive(Debug, Default)]
+pub struct OpenedFiles(Mutex<Opened>);
 
-pub(super) fn record(path: &Path) {
-    PATHS.lock().insert(path.to_owned());
+#[derive(Debug, Default)]
+pub struct Opened {
+    pub paths: BTreeSet<PathBuf>,
+    /// The names of installed plugins, and registry references.
+    pub plugins: BTreeSet<String>,
 }
 
-/// Returns the files that were opened since the last call of [`take`].
-pub fn paths() -> BTreeSet<PathBuf> {
-    PATHS.lock().clone()
+impl OpenedFiles {
+    pub(super) fn add_path(&self, path: &Path) {
+        self.0.lock().paths.insert(path.to_owned());
+    }
+
+    pub(super) fn add_plugin(&self, name: &str) {
+        self.0.lock().plugins.insert(name.to_owned());
+    }
+
+    pub fn paths(&self) -> BTreeSet<PathBuf> {
+        self.0.lock().paths.clone()
+    }
+
+    /// Calls `open` with an empty record, and returns the files that it has opened. The record is empty again afterwards.
+    pub fn isolate<T>(&self, open: impl FnOnce() -> T) -> (T, Opened) {
+        *self.0.lock() = Opened::default();
+        let result = open();
+        (result, take(&mut self.0.lock()))
+    }
 }
 
-/// Returns the files that were opened since the last call.
-pub fn take() -> BTreeSet<PathBuf> {
-    std::mem::take(&mut PATHS.lock())
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-pub(super) fn record_plugin(name: &str) {
-    PLUGINS.lock().insert(name.to_owned());
-}
-
-/// Returns the installed plugins and registry references that were resolved since the last call.
-pub fn take_plugins() -> BTreeSet<String> {
-    std::mem::take(&mut PLUGINS.lock())
+    #[test]
+    fn isolates_files_from_earlier_and_later_ones() {
+        let files = OpenedFiles::default();
+        files.add_path(Path::new("earlier"));
+        let ((), opened) = files.isolate(|| files.add_path(Path::new("inside")));
+        files.add_path(Path::new("later"));
+        assert_eq!(opened.paths, BTreeSet::from(["inside".into()]));
+        assert_eq!(files.paths(), BTreeSet::from(["later".into()]));
+    }
 }

@@ -1,4 +1,4 @@
-//! The plugin runtime and the built-in plugins that all runs of a process share. Neither has the state of a run.
+//! The plugin runtime and the built-in plugins that all runs of a command share. Neither has the state of a run.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
@@ -14,11 +14,14 @@ pub(super) struct SharedRuntime {
     builtins: Mutex<Vec<(&'static str, Compiler, Arc<Plugin>)>>,
 }
 
-impl SharedRuntime {
+/// One runtime for each memory limit.
+#[derive(Default)]
+pub(super) struct Runtimes(Mutex<BTreeMap<u64, Arc<SharedRuntime>>>);
+
+impl Runtimes {
     /// Returns the runtime in which each plugin may use `memory_bytes`.
-    pub(super) fn get_or_start(memory_bytes: u64) -> anyhow::Result<Arc<Self>> {
-        static RUNTIMES: Mutex<BTreeMap<u64, Arc<SharedRuntime>>> = Mutex::new(BTreeMap::new());
-        let mut runtimes = RUNTIMES.lock();
+    pub(super) fn get_or_start(&self, memory_bytes: u64) -> anyhow::Result<Arc<SharedRuntime>> {
+        let mut runtimes = self.0.lock();
         if let Some(shared) = runtimes.get(&memory_bytes) {
             return Ok(Arc::clone(shared));
         }
@@ -36,14 +39,16 @@ impl SharedRuntime {
                 ..Limits::default()
             },
         })?;
-        let shared = Arc::new(Self {
+        let shared = Arc::new(SharedRuntime {
             runtime,
             builtins: Mutex::default(),
         });
         runtimes.insert(memory_bytes, Arc::clone(&shared));
         Ok(shared)
     }
+}
 
+impl SharedRuntime {
     pub(super) fn load_builtin(
         &self,
         builtin: &BuiltinPlugin,

@@ -1,4 +1,10 @@
+use kperf_cluster::api::chunked_payload::sha256;
+
 use super::*;
+
+fn resolve(name: &str) -> anyhow::Result<ResolvedComponent> {
+    PluginLoader::default().resolve(name)
+}
 
 #[test]
 fn resolves_all_spellings_of_builtin_name() {
@@ -43,4 +49,18 @@ fn path_resolves_to_file_not_builtin() {
     let component = resolve(path).unwrap();
     assert!(!component.is_builtin);
     assert_eq!(component.bytes, b"mine");
+}
+
+#[test]
+fn runs_share_builtin_plugins_only_through_their_loader() {
+    let load = |loader: &PluginLoader| {
+        Plugins::for_validation(loader)
+            .unwrap()
+            .load("stale_get")
+            .unwrap()
+    };
+    let loader = PluginLoader::default();
+    let plugin = load(&loader);
+    assert!(Arc::ptr_eq(&plugin, &load(&loader)));
+    assert!(!Arc::ptr_eq(&plugin, &load(&PluginLoader::default())));
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use kperf_process::terminal::did_you_mean::closest_match;
 use kperf_runtime::World;
 
-use super::catalog::catalog;
+use super::PluginLoader;
 
 const MAX_SUGGESTIONS: usize = 3;
 /// If no name is similar, the error lists all plugins of the expected kind, unless there are more.
@@ -14,6 +14,7 @@ const MAX_LISTED: usize = 15;
 #[derive(Debug, thiserror::Error)]
 pub(super) struct UnknownPlugin {
     name: String,
+    loader: PluginLoader,
     is_expected: fn(World) -> bool,
 }
 
@@ -26,23 +27,25 @@ pub fn suggest_only(mut error: anyhow::Error, is_expected: fn(World) -> bool) ->
 }
 
 impl UnknownPlugin {
-    pub(super) fn new(name: &str) -> Self {
+    pub(super) fn new(name: &str, loader: PluginLoader) -> Self {
         Self {
             name: name.to_owned(),
+            loader,
             is_expected: |_| true,
         }
     }
 
-    fn expected_names(&self) -> Vec<&'static str> {
-        catalog()
-            .iter()
+    fn expected_names(&self) -> Vec<&str> {
+        self.loader
+            .catalog()
+            .entries()
             .filter(|entry| (self.is_expected)(entry.manifest.world))
             .map(|entry| entry.name.as_str())
             .collect()
     }
 
     /// The closest name, or else the shortest names that contain the unknown name or a similar word.
-    fn suggestions(&self) -> Vec<&'static str> {
+    fn suggestions(&self) -> Vec<&str> {
         let mut names = self.expected_names();
         let name = self.name.strip_suffix(".wasm").unwrap_or(&self.name);
         let name = name.to_lowercase().replace('-', "_");

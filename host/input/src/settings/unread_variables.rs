@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::{InputFile, Origin, Settings};
 use crate::{
-    plugins::{file_access::parent_dir, opened_files},
+    plugins::{file_access::parent_dir, opened_files::OpenedFiles},
     request_config,
     warning::Warning,
 };
@@ -16,7 +16,7 @@ use crate::{
 impl Settings {
     /// Returns a warning for each such variable, by its name. Call this after the run's files were opened, because plugins
     /// render their templates themselves. An experiment checks its varied variables itself.
-    pub fn unread_variables(&self) -> BTreeMap<String, Warning> {
+    pub fn unread_variables(&self, opened: &OpenedFiles) -> BTreeMap<String, Warning> {
         let declared = &self.file.declared;
         let mut unread: BTreeMap<&str, &Origin> = (self.assignments.iter())
             .filter_map(|assignment| Some((assignment.variable()?, &assignment.origin)))
@@ -26,7 +26,7 @@ impl Settings {
             return BTreeMap::new();
         }
         let substituted = SubstitutedParts::new(&self.file);
-        let mut texts = substituted.texts(declared);
+        let mut texts = substituted.texts(declared, opened);
         while !unread.is_empty()
             && let Some(text) = texts.next()
         {
@@ -91,7 +91,11 @@ impl SubstitutedParts {
     }
 
     /// Reads the files only on demand.
-    fn texts(&self, declared: &Map<String, Value>) -> impl Iterator<Item = String> {
+    fn texts(
+        &self,
+        declared: &Map<String, Value>,
+        opened: &OpenedFiles,
+    ) -> impl Iterator<Item = String> {
         let mut content = self.content.clone();
         // A request's own variables and captures take precedence over the variables of the file.
         request_config::for_each("", &mut content, &mut |_, config| {
@@ -109,7 +113,7 @@ impl SubstitutedParts {
             let canonical = path.canonicalize().unwrap_or_default();
             path.is_file() && !(self.literal_files.iter()).any(|file| canonical.starts_with(file))
         };
-        let templates = (opened_files::paths().into_iter())
+        let templates = (opened.paths().into_iter())
             .filter(is_template)
             .filter_map(|path| file::read(&path, Kind::CONFIGURATION).ok());
         [content.to_string()].into_iter().chain(templates)

@@ -4,7 +4,7 @@ use serde_json::json;
 use super::*;
 
 fn plugins() -> Plugins {
-    Plugins::new().unwrap()
+    Plugins::new(&kperf_input::plugins::PluginLoader::default()).unwrap()
 }
 
 fn measurement(text: &str) -> Measurement {

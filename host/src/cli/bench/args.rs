@@ -6,12 +6,14 @@ use clap::{
     Arg, ArgMatches, Args, Command, FromArgMatches, builder::ValueParser, error::ErrorKind,
     parser::ValueSource,
 };
+use kperf_input::plugins::PluginLoader;
 
-use super::{BenchFlags, scenarios};
+use super::BenchFlags;
 
 #[derive(Clone, Debug)]
 pub struct BenchArgs {
-    pub(super) scenario: String,
+    /// `None` is a usage error, which lists the installed scenarios too.
+    pub(super) scenario: Option<String>,
     /// All flags, unparsed.
     pub(super) flags: Vec<OsString>,
 }
@@ -44,25 +46,33 @@ impl BenchArgs {
     }
 
     /// Builds the usage error for a missing scenario name.
-    fn missing_scenario_error(first: Option<&OsString>) -> clap::Error {
-        let mut command = Self::augment_args(Command::new("bench")).bin_name("kperf-host bench");
-        let message = match first {
-            Some(flag) => format!(
+    pub(super) fn missing_scenario_error(loader: &PluginLoader) -> clap::Error {
+        Self::usage_error(format!(
+            "missing scenario name; available scenarios: {} (if you use --sim, put it after the scenario name)",
+            loader.catalog().scenarios().join(", ")
+        ))
+    }
+
+    fn scenario_name(first: &OsString) -> Result<String, clap::Error> {
+        match first.to_str() {
+            Some(name) if !name.starts_with('-') => Ok(name.to_owned()),
+            _ => Err(Self::usage_error(format!(
                 "unexpected argument '{}' before the scenario name; scenario flags must come after it",
-                flag.display()
-            ),
-            None => format!(
-                "missing scenario name; available scenarios: {} (if you use --sim, put it after the scenario name)",
-                scenarios().join(", ")
-            ),
-        };
+                first.display()
+            ))),
+        }
+    }
+
+    fn usage_error(message: String) -> clap::Error {
+        let mut command = Self::augment_args(Command::new("bench")).bin_name("kperf-host bench");
         command.error(ErrorKind::MissingRequiredArgument, message)
     }
 }
 
 /// Inserts the list of scenarios before the text that ends each help page.
-fn list_scenarios(command: Command) -> Command {
-    let list = format!("Scenarios:\n  {}", scenarios().join("\n  "));
+pub(in crate::cli) fn list_scenarios(command: Command, loader: &PluginLoader) -> Command {
+    let scenarios = loader.catalog().scenarios();
+    let list = format!("Scenarios:\n  {}", scenarios.join("\n  "));
     let short = match command.get_after_help() {
         Some(footer) => format!("{list}\n\n{footer}"),
         None => list.clone(),
@@ -87,11 +97,7 @@ impl Args for BenchArgs {
                  (see `bench NAME --help`) and any of the options below. These options may also \
                  precede the name.",
             );
-        let command = command
-            .arg(trailing_args)
-            .after_long_help(EXAMPLES)
-            // Deferred, so that other commands do not read the manifests of all plugins.
-            .defer(list_scenarios);
+        let command = command.arg(trailing_args).after_long_help(EXAMPLES);
         BenchFlags::augment_args(command)
     }
 
@@ -106,17 +112,10 @@ impl FromArgMatches for BenchArgs {
             .get_many::<OsString>(TRAILING_ARGS_ID)
             .into_iter()
             .flatten();
-        let first = trailing_args.next();
-        let scenario = first
-            .and_then(|name| name.to_str())
-            .filter(|name| !name.starts_with('-'))
-            .ok_or_else(|| Self::missing_scenario_error(first))?;
+        let scenario = trailing_args.next().map(Self::scenario_name).transpose()?;
         let mut flags = leading_flags(matches);
         flags.extend(trailing_args.cloned());
-        Ok(Self {
-            scenario: scenario.to_owned(),
-            flags,
-        })
+        Ok(Self { scenario, flags })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

@@ -25,6 +25,7 @@ use kperf_process::{
     terminal,
 };
 use kperf_run::{
+    Invocation,
     cleanup_command::cleanup_command,
     earlier_reports,
     output::live_progress::LiveView,
@@ -46,13 +47,17 @@ use crate::cli::{
 mod launch_spec;
 mod progress_and_results;
 
-pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    mut args: LaunchArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let inputs = kubeconfig_files(args.target.choice().ok().as_ref());
     if !args.dry_run {
         signals::defer_exit();
         earlier_reports::track_selection(&args.output.to_selection(), inputs.clone());
     }
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     let paths = launch_spec::resolve_paths(&mut measurement, args.deployment.host_network)
         .or_exit(Exit::Usage)?;
@@ -65,7 +70,14 @@ pub fn run(mut args: LaunchArgs, live: &LiveView) -> Result<Exit, ExitError> {
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
     // Use an absolute path, because the manifest and messages show it.
     args.output_directory = std::path::absolute(&args.output_directory).or_exit(Exit::Usage)?;
-    let mut spec = launch_spec::build_spec(&args, &measurement, &prepared, paths, run_id)?;
+    let mut spec = launch_spec::build_spec(
+        &args,
+        &measurement,
+        &prepared,
+        paths,
+        run_id,
+        &invocation.plugins,
+    )?;
     spec.validate_settings().or_exit(Exit::Usage)?;
     if !args.dry_run {
         check_writable(&args.output_directory).or_exit(Exit::Usage)?;

@@ -16,7 +16,7 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
 };
-use kperf_run::{earlier_reports, output::live_progress::LiveView, run_id, signals};
+use kperf_run::{Invocation, earlier_reports, output::live_progress::LiveView, run_id, signals};
 
 use crate::cli::{
     net::{
@@ -29,11 +29,11 @@ use crate::cli::{
     output_flags::{self, OutputArgs},
 };
 
-pub fn run(args: &RunArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(args: &RunArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
     signals::defer_exit();
     earlier_reports::track_selection(&args.output.to_selection(), Vec::new());
     earlier_reports::track_result_file(args.results.as_deref());
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     if measurement.pairs.paths.is_empty() {
         measurement.pairs.paths.push(local_run::LOOPBACK.to_owned());

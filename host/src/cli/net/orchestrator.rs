@@ -22,7 +22,7 @@ use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
 };
 use kperf_run::{
-    earlier_reports,
+    Invocation, earlier_reports,
     output::{
         live_progress::LiveView,
         selection::{protect_inputs, protect_inputs_from},
@@ -42,16 +42,20 @@ use crate::cli::{
 
 mod publish;
 
-pub fn run(args: &OrchestratorArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    args: &OrchestratorArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let stop = signals::new_stop();
     let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let Some(destination) = &args.results_to else {
-        let (_, exit) = measure(args, &runtime, stop, None, live)?;
+        let (_, exit) = measure(args, &runtime, stop, None, invocation, live)?;
         return Ok(exit);
     };
     let publisher = publish::start(destination, args.allow_protected_context, &runtime)?;
     let progress = publisher.sender();
-    let result = measure(args, &runtime, stop, Some(progress), live);
+    let result = measure(args, &runtime, stop, Some(progress), invocation, live);
     kperf_process::terminal::summary::discard_results();
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
@@ -69,9 +73,10 @@ fn measure(
     runtime: &BlockingRuntime,
     stop: StopSignal,
     progress: Option<ProgressSender>,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<(NetworkRun, Exit), ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut measurement = Measurement::read(&args.config).or_exit(Exit::Usage)?;
     if let Some(benchmark) = &args.benchmark {
         measurement.benchmark.clone_from(benchmark);

@@ -13,12 +13,13 @@ use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
     terminal,
 };
+use kperf_run::Invocation;
 use kperf_runtime::{ParsedOutput, ToolOutput};
 use kperf_text::file::{self, Kind};
 use serde_json::{Map, Value, json};
 
-pub(super) fn run(args: &ParseArgs) -> Result<Exit, ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+pub(super) fn run(args: &ParseArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let plugin = load_tool(&mut plugins, &args.benchmark)?;
     let arguments = match &args.command {
         Some(command) => shlex::split(command)

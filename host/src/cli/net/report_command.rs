@@ -13,7 +13,7 @@ use kperf_input::plugins::Plugins;
 use kperf_network::{NetworkRun, ResultsFile, TaskState, Tool as _};
 use kperf_network_benchmark::{PassCriteria, PluginTool, load_tool, result_name};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
-use kperf_run::run_id;
+use kperf_run::{Invocation, run_id};
 use kperf_runtime::Plugin;
 use kperf_text::flag;
 
@@ -25,8 +25,8 @@ use crate::cli::{
     output_flags::{self, OutputArgs},
 };
 
-pub fn run(args: &ReportArgs) -> Result<Exit, ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+pub fn run(args: &ReportArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let (run, tool) = load_run(args, &mut plugins)?;
     let mut criteria = run.criteria.clone();
     if !args.limits.thresholds.is_empty() {

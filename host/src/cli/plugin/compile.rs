@@ -7,14 +7,14 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_input::plugins::{self, Plugins};
+use kperf_input::plugins::{PluginLoader, Plugins};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     terminal,
 };
 
-pub(super) fn run(args: &CompileArgs) -> Result<Exit, ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+pub(super) fn run(args: &CompileArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new(loader).or_exit(Exit::Failure)?;
     let names: Vec<&str> = if args.plugins.is_empty() {
         kperf_plugins::all()
             .iter()
@@ -45,7 +45,7 @@ fn precompile(names: &[&str], directory: &Path, plugins: &Plugins) -> Result<(),
     // Several built-in plugins share their code.
     let mut compiled = HashSet::new();
     for name in names {
-        let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
+        let component = plugins.loader().resolve(name).or_exit(Exit::Plugin)?;
         let inspection = kperf_runtime::inspect(&component.label, &component.bytes);
         if compiled.insert(inspection.or_exit(Exit::Plugin)?.code_sha256) {
             let code = plugins.precompile(&component).or_exit(Exit::Plugin)?;

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use kperf_input::plugins::{Plugins, componentize};
+use kperf_input::plugins::{PluginLoader, Plugins, componentize};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
     terminal, untrusted_file,
@@ -34,13 +34,13 @@ pub struct ComponentArgs {
     pub output: PathBuf,
 }
 
-pub(super) fn run(args: &ComponentArgs) -> Result<Exit, ExitError> {
+pub(super) fn run(args: &ComponentArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
     let module = args.module.display();
     let bytes = untrusted_file::read(&args.module, Limits::default().component_bytes)
         .with_context(|| format!("cannot read {module}"))
         .or_exit(Exit::Usage)?;
     let project = args.module.parent().unwrap_or(Path::new(""));
-    let plugins = Plugins::new().or_exit(Exit::Plugin)?;
+    let plugins = Plugins::new(loader).or_exit(Exit::Plugin)?;
     let label = module.to_string();
     let component = if componentize::is_component(&bytes) {
         plugins.add_manifest(&label, &bytes).or_exit(Exit::Plugin)?

@@ -11,7 +11,8 @@ use kperf_input::{
     benchmark_file::file_schema,
     file_types::file_type_names,
     plugins::{
-        self, Plugins, ResolvedComponent, interfaces, lockfile, plugin_index::PublishedPlugin,
+        self, PluginLoader, Plugins, ResolvedComponent, interfaces, lockfile,
+        plugin_index::PublishedPlugin,
     },
     yaml_value,
 };
@@ -25,20 +26,20 @@ use serde_json::{Value, json};
 use self::required_grants::{RequiredGrants, given_config};
 use super::{Format, print_json};
 
-pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
+pub(super) fn run(args: &InspectArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
     if args.entry {
-        let list =
-            yaml_value::to_string(&[published_entry(&args.plugin)?]).or_exit(Exit::Failure)?;
+        let list = yaml_value::to_string(&[published_entry(&args.plugin, loader)?])
+            .or_exit(Exit::Failure)?;
         terminal::write_data(list)?;
         return Ok(Exit::Success);
     }
-    let (plugin, component) = load(&args.plugin)?;
-    let config = given_config(&plugin, args.config.as_deref(), &args.sets)?;
+    let (plugin, component) = load(&args.plugin, loader)?;
+    let config = given_config(&plugin, args.config.as_deref(), &args.sets, loader)?;
     let required = RequiredGrants::for_plugin(&plugin, config);
     match args.output {
         Format::Json => print_json(&describe_json(&plugin, &component, &required))?,
         Format::Text => {
-            let text = describe_text(&plugin, &component, &required)
+            let text = describe_text(&plugin, &component, &required, loader)
                 + &describe_file_types(&plugin)
                 + &describe_config(&plugin);
             terminal::print(&text, false)?;
@@ -47,8 +48,8 @@ pub(super) fn run(args: &InspectArgs) -> Result<Exit, ExitError> {
     Ok(Exit::Success)
 }
 
-fn load(name: &str) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
-    let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
+fn load(name: &str, loader: &PluginLoader) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
+    let component = loader.resolve(name).or_exit(Exit::Plugin)?;
     // Only warn, because users inspect a changed plugin before they lock it again.
     if !component.is_builtin
         && let Err(error) = lockfile::check_argument(name, &sha256(&component.bytes))
@@ -60,15 +61,18 @@ fn load(name: &str) -> Result<(Arc<Plugin>, ResolvedComponent), ExitError> {
     let name = by_digest
         .filter(|_| plugins::is_reference(name))
         .unwrap_or(name);
-    let mut loader = Plugins::for_validation().or_exit(Exit::Failure)?;
-    let plugin = loader.load(name).or_exit(Exit::Plugin)?;
+    let mut plugins = Plugins::for_validation(loader).or_exit(Exit::Failure)?;
+    let plugin = plugins.load(name).or_exit(Exit::Plugin)?;
     plugin.check_schema().or_exit(Exit::Plugin)?;
     Ok((plugin, component))
 }
 
 /// Builds a plugin's entry for the list of published plugins.
-pub(super) fn published_entry(reference: &str) -> Result<PublishedPlugin, ExitError> {
-    let (plugin, component) = load(reference)?;
+pub(super) fn published_entry(
+    reference: &str,
+    loader: &PluginLoader,
+) -> Result<PublishedPlugin, ExitError> {
+    let (plugin, component) = load(reference, loader)?;
     let reference = (component.reference)
         .with_context(|| {
             format!("{reference} is not in a registry; publish it with `kperf-host plugin push`")
@@ -163,12 +167,13 @@ fn describe_text(
     plugin: &Plugin,
     component: &ResolvedComponent,
     required: &RequiredGrants,
+    loader: &PluginLoader,
 ) -> String {
     let info = plugin.manifest();
     let from = match &component.reference {
         _ if component.is_builtin => "this binary",
         Some(reference) => reference,
-        None if plugins::installed::is_installed(&component.label) => "an installed file",
+        None if loader.installed().contains(&component.label) => "an installed file",
         None => "a file",
     };
     let requirements = describe_requirements(plugin, required);

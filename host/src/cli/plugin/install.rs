@@ -12,8 +12,8 @@ use kperf_input::{
     file_types::file_type_names,
     format_detection::conflicting_builtin_type,
     plugins::{
-        self, Plugins, ResolvedComponent,
-        installed::{self, InstalledPlugin, PluginDirectory, canonical_name},
+        self, PluginLoader, Plugins, ResolvedComponent,
+        installed::{InstalledPlugin, PluginDirectory, canonical_name},
         plugin_index::{self, PublishedPlugin},
     },
 };
@@ -54,18 +54,18 @@ pub struct UninstallArgs {
     pub names: Vec<String>,
 }
 
-pub(super) fn install(args: &InstallArgs) -> Result<Exit, ExitError> {
-    let directory = plugin_directory()?;
+pub(super) fn install(args: &InstallArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
+    let directory = plugin_directory(loader)?;
     let listed = find_published(args).or_exit(Exit::Usage)?;
     let source = listed
         .as_ref()
         .map_or(&args.plugin, |entry| &entry.reference);
-    let component = plugins::resolve(source).or_exit(Exit::Plugin)?;
+    let component = loader.resolve(source).or_exit(Exit::Plugin)?;
     // Loading validates the plugin, and leaves its compiled code in the cache for the first run.
-    let mut loader = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = loader.load_argument(source).or_exit(Exit::Plugin)?;
+    let mut plugins = Plugins::new(loader).or_exit(Exit::Failure)?;
+    let plugin = plugins.load_argument(source).or_exit(Exit::Plugin)?;
     plugin.check_schema().or_exit(Exit::Plugin)?;
-    check_installable(&plugin, &component, listed.as_ref())
+    check_installable(&plugin, &component, listed.as_ref(), loader)
         .with_context(|| format!("cannot install {}", args.plugin))
         .or_exit(Exit::Plugin)?;
     let record = InstalledPlugin {
@@ -89,8 +89,8 @@ pub(super) fn install(args: &InstallArgs) -> Result<Exit, ExitError> {
     Ok(Exit::Success)
 }
 
-pub(super) fn uninstall(args: &UninstallArgs) -> Result<Exit, ExitError> {
-    let directory = plugin_directory()?;
+pub(super) fn uninstall(args: &UninstallArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
+    let directory = plugin_directory(loader)?;
     for name in &args.names {
         if directory.uninstall(name).or_exit(Exit::Failure)? {
             terminal::print(&format!("uninstalled {name}\n"), false)?;
@@ -106,8 +106,10 @@ pub(super) fn uninstall(args: &UninstallArgs) -> Result<Exit, ExitError> {
     Ok(Exit::Success)
 }
 
-fn plugin_directory() -> Result<&'static PluginDirectory, ExitError> {
-    installed::directory()
+fn plugin_directory(loader: &PluginLoader) -> Result<&PluginDirectory, ExitError> {
+    loader
+        .installed()
+        .directory()
         .context("there is no directory for installed plugins; set KPERF_PLUGIN_DIR to a directory")
         .or_exit(Exit::Usage)
 }
@@ -148,6 +150,7 @@ fn check_installable(
     plugin: &Plugin,
     component: &ResolvedComponent,
     listed: Option<&PublishedPlugin>,
+    loader: &PluginLoader,
 ) -> anyhow::Result<()> {
     let manifest = plugin.manifest();
     let (name, digest) = (&manifest.name, plugin.sha256());
@@ -169,7 +172,7 @@ fn check_installable(
         "a built-in plugin already has the name `{name}`; {remedy}"
     );
     file_type_names(manifest).map_err(|reason| anyhow!(reason))?;
-    if let Some(conflict) = conflicting_builtin_type(manifest) {
+    if let Some(conflict) = conflicting_builtin_type(manifest, loader) {
         bail!("{conflict}; {remedy}");
     }
     Ok(())

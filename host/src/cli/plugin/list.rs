@@ -1,10 +1,7 @@
 //! `plugin list`: lists the built-in and installed plugins.
 
 use clap::Args;
-use kperf_input::plugins::{
-    catalog::{CatalogEntry, catalog},
-    installed,
-};
+use kperf_input::plugins::{PluginLoader, catalog::CatalogEntry};
 use kperf_process::{
     exit_code::{Exit, ExitError},
     terminal,
@@ -14,11 +11,14 @@ use serde_json::{Value, json};
 
 use super::{Format, print_json};
 
-pub(super) fn run(args: &ListArgs) -> Result<Exit, ExitError> {
-    let mut entries: Vec<&CatalogEntry> = catalog().iter().collect();
+pub(super) fn run(args: &ListArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
+    let mut entries: Vec<&CatalogEntry> = loader.catalog().entries().collect();
     entries.sort_by_key(|entry| (!entry.is_builtin, entry.manifest.world.as_str()));
     match args.output {
-        Format::Json => print_json(&entries.into_iter().map(to_json).collect())?,
+        Format::Json => {
+            let entries = entries.into_iter().map(|entry| to_json(entry, loader));
+            print_json(&entries.collect())?;
+        }
         Format::Text => terminal::print(&table(&entries), false)?,
     }
     Ok(Exit::Success)
@@ -34,7 +34,7 @@ pub struct ListArgs {
     pub output: Format,
 }
 
-fn to_json(entry: &CatalogEntry) -> Value {
+fn to_json(entry: &CatalogEntry, loader: &PluginLoader) -> Value {
     let manifest = &entry.manifest;
     let mut fields = json!({
         "name": entry.name,
@@ -43,7 +43,7 @@ fn to_json(entry: &CatalogEntry) -> Value {
         "summary": manifest.summary,
         "bundled": entry.is_builtin,
     });
-    let mut records = installed::all().iter();
+    let mut records = loader.installed().all().iter();
     if let Some(record) = records.find(|record| record.manifest.name == entry.name) {
         fields["source"] = json!(record.source);
         fields["sha256"] = json!(record.sha256);

@@ -14,7 +14,7 @@ use kperf_input::{
     format_detection::{FileKind, detect_file_kind},
     overrides::Overrides,
     plugins::{
-        self, Plugins,
+        PluginLoader, Plugins,
         lockfile::{self, Lock},
         oci_registry::{self, Reference},
     },
@@ -72,8 +72,10 @@ pub struct LockArgs {
     pub plugins: Vec<String>,
 }
 
-pub(super) fn pull(args: &PullArgs) -> Result<Exit, ExitError> {
-    let component = plugins::resolve(&args.reference.to_string()).or_exit(Exit::Plugin)?;
+pub(super) fn pull(args: &PullArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
+    let component = loader
+        .resolve(&args.reference.to_string())
+        .or_exit(Exit::Plugin)?;
     lockfile::check_argument(&component.label, &sha256(&component.bytes)).or_exit(Exit::Plugin)?;
     if let Some(path) = &args.output {
         fs::write(path, &component.bytes)
@@ -88,7 +90,7 @@ pub(super) fn pull(args: &PullArgs) -> Result<Exit, ExitError> {
     print_reference(component.reference.as_deref().unwrap_or_default())
 }
 
-pub(super) fn push(args: &PushArgs) -> Result<Exit, ExitError> {
+pub(super) fn push(args: &PushArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
     if args.reference.tag.is_none() {
         return Err(anyhow!(
             "{}: a tag is required, as in oci://HOST/NAME:TAG; the digest is computed from the content",
@@ -96,10 +98,10 @@ pub(super) fn push(args: &PushArgs) -> Result<Exit, ExitError> {
         ))
         .or_exit(Exit::Usage);
     }
-    let mut loader = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(loader).or_exit(Exit::Failure)?;
     // Push only plugins that load successfully.
-    let plugin = loader.load_argument(&args.plugin).or_exit(Exit::Plugin)?;
-    let component = plugins::resolve(&args.plugin).or_exit(Exit::Plugin)?;
+    let plugin = plugins.load_argument(&args.plugin).or_exit(Exit::Plugin)?;
+    let component = loader.resolve(&args.plugin).or_exit(Exit::Plugin)?;
     let pushed = oci_registry::push(&args.reference, &plugin, component.bytes)
         .with_context(|| format!("cannot push {} to {}", component.label, args.reference))
         .or_exit(Exit::Output)?;
@@ -113,8 +115,8 @@ fn print_reference(reference: &str) -> Result<Exit, ExitError> {
     Ok(Exit::Success)
 }
 
-pub(super) fn lock(args: &LockArgs) -> Result<Exit, ExitError> {
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+pub(super) fn lock(args: &LockArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
+    let mut plugins = Plugins::new(loader).or_exit(Exit::Failure)?;
     for file in &args.files {
         let count = lock_file_plugins(file, &mut plugins)?;
         let path = file.with_file_name(lockfile::FILE_NAME);
@@ -131,7 +133,7 @@ pub(super) fn lock(args: &LockArgs) -> Result<Exit, ExitError> {
 }
 
 fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
-    let component = plugins::resolve(name).or_exit(Exit::Plugin)?;
+    let component = plugins.loader().resolve(name).or_exit(Exit::Plugin)?;
     if component.is_builtin {
         terminal::print_message(format_args!(
             "plugin {name} is built in and does not need to be locked"
@@ -149,13 +151,14 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
 
 /// Pins the third-party plugins of a file and returns their number.
 fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitError> {
+    let loader = &plugins.loader().clone();
     let defaults = Overrides::default();
     let read = |overrides: &Overrides| profile::read(file, true, overrides).or_exit(Exit::Usage);
     let mut lock = Lock::next_to(file).or_exit(Exit::Usage)?;
     let mut pinned = BTreeSet::new();
     let mut pin = |profile: Profile| -> Result<(), ExitError> {
         for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
-            if !entry.is_lockable() || pinned.contains(entry.written_name()) {
+            if !entry.is_lockable(loader) || pinned.contains(entry.written_name()) {
                 continue;
             }
             let name = entry.plugin.name();
@@ -163,19 +166,19 @@ fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitEr
                 .manifest(&name)
                 .with_context(|| profile.location(&entry.path))
                 .or_exit(Exit::Plugin)?;
-            let component = plugins::resolve(&name).or_exit(Exit::Plugin)?;
+            let component = loader.resolve(&name).or_exit(Exit::Plugin)?;
             lock.pin(entry.written_name(), &component);
             pinned.insert(entry.written_name().to_owned());
         }
         Ok(())
     };
-    match detect_file_kind(file).or_exit(Exit::Usage)? {
+    match detect_file_kind(file, loader).or_exit(Exit::Usage)? {
         FileKind::RunnerGroup => {
             let group = profile::read_group(file, true, &defaults).or_exit(Exit::Usage)?;
             pin(group.profile)?;
         }
         FileKind::Profile => {
-            let variants = Experiment::variant_overrides(file).or_exit(Exit::Usage)?;
+            let variants = Experiment::variant_overrides(file, loader).or_exit(Exit::Usage)?;
             let result = read(&defaults).and_then(|parsed| pin(parsed.profile));
             // The default of a varied variable may be a placeholder.
             if variants.is_empty() {

@@ -4,7 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use kperf_input::plugins::plugin_index::{self, PublishedPlugin};
+use kperf_input::plugins::{
+    PluginLoader,
+    plugin_index::{self, PublishedPlugin},
+};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
     terminal,
@@ -14,11 +17,11 @@ use serde_json::{Value, json};
 
 use super::{Format, inspect, print_json};
 
-pub(super) fn run(args: &SearchArgs) -> Result<Exit, ExitError> {
+pub(super) fn run(args: &SearchArgs, loader: &PluginLoader) -> Result<Exit, ExitError> {
     let mut published = plugin_index::read(args.list.as_deref()).or_exit(Exit::Usage)?;
     published.retain(|plugin| args.matches_terms(&[&plugin.name, &plugin.summary, &plugin.world]));
     if args.check {
-        return Ok(verify_all(&published));
+        return Ok(verify_all(&published, loader));
     }
     let builtin = kperf_plugins::all().iter().filter(|plugin| {
         !args.words.is_empty() && args.matches_terms(&[plugin.name, plugin.summary])
@@ -87,10 +90,10 @@ impl SearchArgs {
     }
 }
 
-fn verify_all(published: &[PublishedPlugin]) -> Exit {
+fn verify_all(published: &[PublishedPlugin], loader: &PluginLoader) -> Exit {
     let mut exit = Exit::Success;
     for listed in published {
-        match verify_entry(listed) {
+        match verify_entry(listed, loader) {
             Ok(()) => terminal::print_message(format_args!(
                 "plugin {}: matches its entry in the list of published plugins",
                 listed.name
@@ -105,8 +108,9 @@ fn verify_all(published: &[PublishedPlugin]) -> Exit {
     exit
 }
 
-fn verify_entry(listed: &PublishedPlugin) -> anyhow::Result<()> {
-    let actual = inspect::published_entry(&listed.reference).map_err(|failure| failure.error);
+fn verify_entry(listed: &PublishedPlugin, loader: &PluginLoader) -> anyhow::Result<()> {
+    let actual =
+        inspect::published_entry(&listed.reference, loader).map_err(|failure| failure.error);
     let (listed, actual) = (
         json!(listed),
         json!(actual.context("cannot load the plugin")?),

@@ -34,7 +34,7 @@ use crate::cli::{
 
 pub(super) fn run(args: &TestArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     let simulation = args.to_simulation(invocation)?;
-    let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     let mut checks = Checks::default();
     let mut loaded = None;
@@ -49,8 +49,12 @@ pub(super) fn run(args: &TestArgs, invocation: &Invocation) -> Result<Exit, Exit
     let mut name = args.plugin.clone();
     if let Some(plugin) = loaded {
         name.clone_from(&plugin.manifest().name);
-        let files =
-            FileAccess::new(args.files.as_deref(), args.config.as_deref()).for_plugin(&plugin);
+        let files = FileAccess::new(
+            &invocation.plugins,
+            args.files.as_deref(),
+            args.config.as_deref(),
+        )
+        .for_plugin(&plugin);
         let subject = Subject {
             argument: args.plugin.clone(),
             config: build_config(args, &plugin, &files)?,

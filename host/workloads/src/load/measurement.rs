@@ -85,7 +85,7 @@ pub fn job_from_profile(
     let mut profile = profile.clone();
     profile.scope.run.get_or_insert_with(run_id::generate);
     let profile = &profile;
-    let setup = Setup::from_profile(profile)?;
+    let setup = Setup::from_profile(profile, plugins.loader())?;
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
     live.warn_all(&resolved.warnings);
     let phases = prepare_phases(profile, &resolved, plugins)?;

@@ -44,7 +44,7 @@ pub fn prepare_phases(
     let profile = &*profile.with_variables();
     let mut phases = Vec::with_capacity(resolved.phases.len());
     let mut instances = SharedInstances::default();
-    let files = profile.files();
+    let files = profile.files(plugins.loader());
     let lock = profile.lock().or_exit(Exit::Usage)?;
     let kinds = Arc::new(KindCache::default());
     let mut shared_profile = None;
@@ -142,7 +142,7 @@ fn load_generator(
         .map_err(|error| suggest_only(error, World::is_generator))
         .with_context(|| location.clone())
         .or_exit(Exit::Plugin)?;
-    if entry.is_lockable() {
+    if entry.is_lockable(plugins.loader()) {
         lock.check(entry.written_name(), &plugin)
             .with_context(|| location.clone())
             .or_exit(Exit::Plugin)?;

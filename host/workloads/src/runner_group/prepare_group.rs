@@ -143,7 +143,7 @@ pub fn prepare(
         .scope
         .run
         .get_or_insert_with(|| run.to_string());
-    let mut setup = Setup::from_profile(&file.profile)?;
+    let mut setup = Setup::from_profile(&file.profile, plugins.loader())?;
     setup.set_seed(options.seed)?;
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
@@ -171,7 +171,7 @@ pub fn prepare(
         if request_config::is_generator(&entry.plugin.name())
             && let Some(config) = &mut entry.config
         {
-            let files = file.profile.files();
+            let files = file.profile.files(plugins.loader());
             request_config::remove_unused_variables(config, &|path| files.read(path).ok());
         }
     }
@@ -182,7 +182,7 @@ pub fn prepare(
     Bundle::check_profile(&profile)
         .with_context(|| file.location("loadProfile"))
         .or_exit(Exit::Usage)?;
-    let files = file.profile.files().for_launcher();
+    let files = file.profile.files(plugins.loader()).for_launcher();
     file.profile.files = Some(files.clone());
     let phases = prepare_phases(&file.profile, &resolved, plugins)?;
     // A runner may have only one thread.
@@ -274,7 +274,9 @@ fn collect_components(
             continue;
         }
         let location = || profile.location(&entry.path);
-        let resolved = plugins::resolve(&name)
+        let resolved = plugins
+            .loader()
+            .resolve(&name)
             .map_err(|error| plugins::suggest_only(error, kperf_runtime::World::is_generator))
             .with_context(location)
             .or_exit(Exit::Plugin)?;

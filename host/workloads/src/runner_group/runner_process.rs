@@ -274,7 +274,8 @@ fn build_job(
     plan: &Plan,
     live: &LiveView,
 ) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
-    let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
+    let mut plugins =
+        Plugins::with_memory(&runner.invocation.plugins, 256).or_exit(Exit::Failure)?;
     let path = runner.work_dir.join(PROFILE_FILE);
     let parsed = profile::read(&path, false, &Overrides::default()).or_exit(Exit::Usage)?;
     live.warn_all(&parsed.warnings);

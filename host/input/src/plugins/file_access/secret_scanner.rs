@@ -37,24 +37,28 @@ pub(super) struct SecretScanner {
     matchers: Vec<(AhoCorasick, Vec<String>)>,
 }
 
-static CURRENT: Mutex<Option<Arc<SecretScanner>>> = Mutex::new(None);
+/// Keeps a scanner until another secret is registered. Clones share the scanner.
+#[derive(Clone, Default)]
+pub(in crate::plugins) struct ScannerCache(Arc<Mutex<Option<Arc<SecretScanner>>>>);
+
+impl ScannerCache {
+    /// Returns a scanner for all secrets that the run has used so far.
+    pub(super) fn current(&self) -> io::Result<Arc<SecretScanner>> {
+        let registered = known_credentials::registered();
+        let mut current = self.0.lock();
+        let is_current = |scanner: &&Arc<SecretScanner>| Arc::ptr_eq(&scanner.secrets, &registered);
+        if let Some(scanner) = current.as_ref().filter(is_current) {
+            return Ok(Arc::clone(scanner));
+        }
+        let scanner = Arc::new(SecretScanner::new(registered)?);
+        *current = Some(Arc::clone(&scanner));
+        Ok(scanner)
+    }
+}
 
 impl SecretScanner {
     /// Upper bound of the pattern length: base64 turns three bytes into four, and is applied twice.
     pub(super) const MAX_PATTERN_BYTES: usize = 2 * SUFFIX_BYTES;
-
-    /// Returns a scanner for all secrets that the run has used so far.
-    pub(super) fn current() -> io::Result<Arc<Self>> {
-        let registered = known_credentials::registered();
-        let mut current = CURRENT.lock();
-        let is_current = |scanner: &&Arc<Self>| Arc::ptr_eq(&scanner.secrets, &registered);
-        if let Some(scanner) = current.as_ref().filter(is_current) {
-            return Ok(Arc::clone(scanner));
-        }
-        let scanner = Arc::new(Self::new(registered)?);
-        *current = Some(Arc::clone(&scanner));
-        Ok(scanner)
-    }
 
     fn new(registered: Arc<Vec<Secret>>) -> io::Result<Self> {
         let named = registered

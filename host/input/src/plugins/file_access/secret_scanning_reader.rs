@@ -5,7 +5,10 @@ use std::{
     io::{Error, ErrorKind, Read, Result},
 };
 
-use super::{normalise_text::NormalisedText, secret_scanner::SecretScanner};
+use super::{
+    normalise_text::NormalisedText,
+    secret_scanner::{ScannerCache, SecretScanner},
+};
 
 /// Number of bytes that are scanned at a time.
 const BLOCK_BYTES: u64 = 256 << 10;
@@ -16,6 +19,7 @@ const HOLDBACK_BYTES: usize = 64 << 10;
 /// A reader that fails before it returns the first byte of a secret.
 pub(super) struct SecretGuard<R> {
     inner: R,
+    scanner: ScannerCache,
     /// The path that the plugin requested, for messages.
     path: String,
     block: Vec<u8>,
@@ -27,9 +31,10 @@ pub(super) struct SecretGuard<R> {
 }
 
 impl<R: Read> SecretGuard<R> {
-    pub(super) fn new(inner: R, path: &str) -> Self {
+    pub(super) fn new(inner: R, path: &str, scanner: ScannerCache) -> Self {
         Self {
             inner,
+            scanner,
             path: path.to_owned(),
             block: Vec::new(),
             pending: VecDeque::new(),
@@ -45,7 +50,7 @@ impl<R: Read> SecretGuard<R> {
         let mut next = self.inner.by_ref().take(BLOCK_BYTES);
         next.read_to_end(&mut self.block)?;
         self.normalised.push(&self.block);
-        if let Some(secret) = SecretScanner::current()?.find(&self.normalised) {
+        if let Some(secret) = self.scanner.current()?.find(&self.normalised) {
             let message = denial_message(&self.path, secret);
             return Err(Error::new(ErrorKind::PermissionDenied, message));
         }

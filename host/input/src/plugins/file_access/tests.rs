@@ -4,6 +4,10 @@ use kperf_runtime::{Compiler, Digests, Runtime, RuntimeConfig};
 
 use super::*;
 
+fn file_access(directory: Option<&Path>, config: Option<&Path>) -> FileAccess {
+    FileAccess::new(&PluginLoader::default(), directory, config)
+}
+
 fn builtin_plugin() -> Arc<Plugin> {
     let builtin = kperf_plugins::find("watch").unwrap();
     let digests = Digests {
@@ -41,7 +45,7 @@ fn reads_only_non_hidden_files_inside_allowed_directory() {
     fs::write(base.join("binary"), [0xc3, 0x28]).unwrap();
     fs::write(base.join("large"), vec![b'a'; (MAX_BYTES + 1) as usize]).unwrap();
 
-    let files = FileAccess::new(Some(&base), None);
+    let files = file_access(Some(&base), None);
     assert_eq!(read(&files, "templates/vmi.yaml").unwrap(), "kind: VMI");
     assert_eq!(read(&files, "./in/vmi.yaml").unwrap(), "kind: VMI");
     for (path, expected) in [
@@ -77,7 +81,7 @@ fn untrusted_plugin_cannot_read_files_without_files_flag() {
     fs::write(root.join("beside.yaml"), "b: 1").unwrap();
 
     for config in [None, Some(&*config)] {
-        let untrusted = FileAccess::new(None, config).untrusted();
+        let untrusted = file_access(None, config).untrusted();
         for path in ["config.yaml", "beside.yaml", "none.yaml", "Cargo.toml"] {
             let denied = read(&untrusted, path).unwrap_err();
             assert_eq!(denied.code, "denied", "{path}");
@@ -85,13 +89,13 @@ fn untrusted_plugin_cannot_read_files_without_files_flag() {
         }
     }
     for files in [
-        FileAccess::new(None, Some(&config)),
-        FileAccess::new(Some(root), None).untrusted(),
+        file_access(None, Some(&config)),
+        file_access(Some(root), None).untrusted(),
     ] {
         assert_eq!(read(&files, "beside.yaml").unwrap(), "b: 1");
     }
     for config in [None, Some(Path::new("a.yaml"))] {
-        let files = FileAccess::new(None, config);
+        let files = file_access(None, config);
         assert_eq!(files.root("a").unwrap(), Path::new("."));
         // The load of an untrusted benchmark gets no wider access, even if its plugin is built in.
         let load_access = files.untrusted().for_plugin(&builtin_plugin());
@@ -108,7 +112,7 @@ fn untrusted_benchmark_loads_plugins_only_from_allowed_directory() {
     for file in ["given/own.wasm", "secret"] {
         fs::write(directory.path().join(file), "").unwrap();
     }
-    let untrusted = FileAccess::new(Some(&base), None).untrusted();
+    let untrusted = file_access(Some(&base), None).untrusted();
     let check = |name: &str| {
         let path = untrusted.load_profile_path().with_file_name("").join(name);
         let message = untrusted
@@ -156,7 +160,7 @@ fn streamed_files_are_decompressed_and_subject_to_access_rules() {
     std::io::Write::write_all(&mut compressed, b"a line").unwrap();
     fs::write(root.join("log.gz"), compressed.finish().unwrap()).unwrap();
     fs::write(root.join("log"), b"\xffa line").unwrap();
-    let builtin = FileAccess::new(Some(root), None);
+    let builtin = file_access(Some(root), None);
     for files in [&builtin, &builtin.clone().untrusted()] {
         assert_eq!(read_all(files, "log.gz").unwrap(), b"a line");
         assert_eq!(read_all(files, "log").unwrap(), b"\xffa line");
@@ -180,7 +184,7 @@ fn denies_run_credentials_to_untrusted_plugins() {
     known_credentials::register("the token", "t0k3n-of-files");
     fs::hard_link(root.join("token"), root.join("hard")).unwrap();
     symlink(root.join("token"), root.join("soft")).unwrap();
-    let untrusted = FileAccess::new(Some(root), None).untrusted();
+    let untrusted = file_access(Some(root), None).untrusted();
     assert_eq!(untrusted.read("vmi.yaml").unwrap(), "kind: VMI\nusers: 3");
     for name in ["token", "hard", "soft", "copy.sh"] {
         let denied = untrusted.read(name).unwrap_err();
@@ -190,7 +194,7 @@ fn denies_run_credentials_to_untrusted_plugins() {
         // The benchmark's loads get no wider access.
         assert!(read_all(&untrusted.for_plugin(&builtin_plugin()), name).is_err());
         // A built-in plugin only reads the files that the user named.
-        assert!(FileAccess::new(Some(root), None).read(name).is_ok());
+        assert!(file_access(Some(root), None).read(name).is_ok());
     }
 }
 
@@ -200,10 +204,10 @@ fn does_not_block_on_special_files() {
     let pipe = directory.path().join("pipe");
     let status = std::process::Command::new("mkfifo").arg(&pipe).status();
     assert!(status.unwrap().success());
-    let files = FileAccess::new(Some(directory.path()), None).untrusted();
+    let files = file_access(Some(directory.path()), None).untrusted();
     assert_eq!(code(&files, "pipe"), "invalid");
     if cfg!(target_os = "linux") {
-        let proc = FileAccess::new(Some(Path::new("/proc")), None).untrusted();
+        let proc = file_access(Some(Path::new("/proc")), None).untrusted();
         // The file is empty, or the user lacks permission to open it.
         assert!(read(&proc, "kmsg").map_or(true, |text| text.is_empty()));
     }

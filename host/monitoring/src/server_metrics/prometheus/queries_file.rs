@@ -172,10 +172,10 @@ impl Queries {
         let text =
             file::read(path, Kind::QUERIES).map_err(|error| to_error(error.problem.to_string()))?;
         let value = profile::yaml_to_json(&text).map_err(|error| to_error(error.to_string()))?;
-        let Some(exporter) = query_formats::find_converter(&value) else {
+        let Some(exporter) = query_formats::find_converter(&value, plugins.loader()) else {
             return Self::from_value(value, Origin::File(&text)).map_err(to_error);
         };
-        let converted = query_formats::convert(exporter, &value, plugins)
+        let converted = query_formats::convert(&exporter, &value, plugins)
             .map_err(|error| to_error(format!("{error:#}")))?;
         Self::from_converted(converted).map_err(|reason| {
             to_error(format!(

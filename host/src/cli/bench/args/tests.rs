@@ -28,7 +28,7 @@ fn accepts_flags_before_and_after_scenario_name() {
         "--result",
         "r.json",
     ]);
-    assert_eq!(args.scenario, "node10_job1_pod100");
+    assert_eq!(args.scenario.unwrap(), "node10_job1_pod100");
     let (before, after) = args.flags.split_at(4);
     let mut before = before.to_vec();
     before.sort();
@@ -47,10 +47,14 @@ fn accepts_flags_before_and_after_scenario_name() {
 #[test]
 fn missing_scenario_name_gives_general_help_or_usage_error() {
     assert_eq!(parse(&["x", "--help"]).flags, ["--help"]);
-    let general = Cli::try_parse_from(["kperf-host", "bench", "--help"]).unwrap_err();
+    let loader = PluginLoader::default();
+    let general = Cli::with_help(&loader)
+        .try_get_matches_from(["kperf-host", "bench", "--help"])
+        .unwrap_err();
     assert_eq!(general.kind(), ErrorKind::DisplayHelp);
     assert!(general.to_string().contains("read_update"), "{general}");
-    let missing_name = Cli::try_parse_from(["kperf-host", "bench"]).unwrap_err();
+    assert_eq!(parse(&[]).scenario, None);
+    let missing_name = BenchArgs::missing_scenario_error(&loader);
     assert!(
         missing_name.to_string().contains("read_update"),
         "{missing_name}"

@@ -3,7 +3,7 @@
 use anyhow::{anyhow, bail};
 use clap::ValueEnum as _;
 use kperf_cluster::{PodUser, RunId};
-use kperf_input::plugins;
+use kperf_input::plugins::PluginLoader;
 use kperf_network::{Address, Placement, WorkerInfo};
 use kperf_network_benchmark::{Measurement, PreparedMeasurement};
 use kperf_pods::network_benchmark::{
@@ -54,9 +54,12 @@ pub(super) fn build_spec(
     prepared: &PreparedMeasurement,
     paths: Vec<TaskPath>,
     run: RunId,
+    loader: &PluginLoader,
 ) -> Result<LaunchSpec, ExitError> {
     let deployment = &args.deployment;
-    let component = plugins::resolve(&measurement.benchmark).or_exit(Exit::Plugin)?;
+    let component = loader
+        .resolve(&measurement.benchmark)
+        .or_exit(Exit::Plugin)?;
     let has_same_node_pairs = measurement.pairs.placements.contains(&Placement::SameNode);
     let tolerations = parse_each(&deployment.tolerations, parse_toleration)?;
     let pull_policy = deployment

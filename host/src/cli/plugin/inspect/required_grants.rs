@@ -7,7 +7,12 @@ use kperf_cluster::access::{
     grant::{self, Grant},
     policy::Policy,
 };
-use kperf_input::{benchmark_file, overrides::Overrides, plugins::file_access::FileAccess, units};
+use kperf_input::{
+    benchmark_file,
+    overrides::Overrides,
+    plugins::{PluginLoader, file_access::FileAccess},
+    units,
+};
 use kperf_plan::generator_config;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_runtime::Plugin;
@@ -23,13 +28,14 @@ pub(super) fn given_config(
     plugin: &Plugin,
     file: Option<&Path>,
     sets: &[String],
+    loader: &PluginLoader,
 ) -> Result<Option<Value>, ExitError> {
     if file.is_none() && sets.is_empty() {
         return Ok(None);
     }
     let overrides = parse_distinct_sets(sets)?;
     if !plugin.world().is_generator() {
-        let files = FileAccess::new(None, file);
+        let files = FileAccess::new(loader, None, file);
         return Ok(Some(
             benchmark_file::read(plugin, file, &overrides, &Overrides::default(), &files)?.config,
         ));

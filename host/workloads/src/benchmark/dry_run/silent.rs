@@ -145,7 +145,7 @@ pub(super) fn silent_dry_run(
     let mut target = target.clone();
     target.warnings.clear();
     let run = Run::start(job, target, live)?;
-    let plugins = Plugins::new()
+    let plugins = Plugins::new(&run.job.invocation.plugins)
         .or_exit(Exit::Failure)?
         .sending_load(!benchmark.is_dry_run());
     let (runtime, stop) = (run.runtime()?, &run.job.stop);

@@ -13,7 +13,7 @@ const LINE: &[u8] = b"GET /api/v1/namespaces/ns-0/pods?limit=500\n";
 /// Reads through the guard until the end of the file or an error.
 fn read(reader: impl Read) -> (Vec<u8>, Result<usize>) {
     known_credentials::register("the token", TOKEN);
-    let mut file = SecretGuard::new(reader, "log");
+    let mut file = SecretGuard::new(reader, "log", ScannerCache::default());
     let mut bytes = Vec::new();
     let result = file.read_to_end(&mut bytes);
     if result.is_err() {
@@ -81,7 +81,7 @@ fn detects_secret_in_decompressed_gzip() {
 
 #[test]
 fn endless_input_uses_bounded_memory() {
-    let mut file = SecretGuard::new(repeat(b' '), "log");
+    let mut file = SecretGuard::new(repeat(b' '), "log", ScannerCache::default());
     let mut buffer = vec![0; 1 << 20];
     for _ in 0..20 {
         file.read_exact(&mut buffer).unwrap();

@@ -38,7 +38,8 @@ fn layer_title_is_a_plain_file_name() {
 
 #[test]
 fn pushed_layer_has_a_title() {
-    let mut plugins = crate::plugins::Plugins::new().unwrap();
+    let mut plugins =
+        crate::plugins::Plugins::new(&crate::plugins::PluginLoader::default()).unwrap();
     let plugin = plugins.load("stale_get").unwrap();
     let (_, manifest) = build_config_and_manifest(&plugin, b"component");
     let expected = ManifestTarget::Component(digest(b"component"));
