@@ -4,11 +4,12 @@ mod examples;
 
 use std::os::unix::process::CommandExt as _;
 
-use clap::{Arg, Command, CommandFactory as _};
+use clap::{Arg, Command};
 use kperf_host::cli::{
     Cli, bench,
     help::{GROUPS, PAGE_WIDTH},
 };
+use kperf_input::plugins::PluginLoader;
 use kperf_tests::{Kperf, kperf};
 use serde_json::Value;
 
@@ -17,7 +18,7 @@ const MAX_SHORT_HELP_LINES: usize = 60;
 
 /// Returns the path and the definition of every visible command, including the top-level command.
 pub(crate) fn commands() -> Vec<(Vec<String>, Command)> {
-    let mut root = Cli::command();
+    let mut root = Cli::with_help(&PluginLoader::default());
     root.build();
     let (mut pending, mut commands) = (vec![(Vec::new(), root)], Vec::new());
     while let Some((path, command)) = pending.pop() {
@@ -42,7 +43,8 @@ fn scenario(kperf: &Kperf, name: &str) -> Command {
 }
 
 fn commands_and_scenarios(kperf: &Kperf) -> Vec<(Vec<String>, Command)> {
-    let scenarios = bench::scenarios().into_iter().map(|name| {
+    let loader = PluginLoader::default();
+    let scenarios = loader.catalog().scenarios().into_iter().map(|name| {
         let path = vec!["bench".to_owned(), name.to_owned()];
         (path, scenario(kperf, name))
     });
@@ -120,7 +122,7 @@ fn short_help_has_one_line_per_flag_and_long_help_has_every_flag() {
 
 #[test]
 fn every_command_is_in_exactly_one_group() {
-    let mut root = Cli::command();
+    let mut root = Cli::with_help(&PluginLoader::default());
     root.build();
     let mut commands: Vec<&str> = root.get_subcommands().map(Command::get_name).collect();
     let mut grouped: Vec<&str> = GROUPS.map(|(_, names)| names).concat();

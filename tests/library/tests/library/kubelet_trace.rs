@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kperf_engine::request::{ExchangeKind, Outcomes, Template};
 use kperf_formats::go_duration;
 use kperf_generator::Generator;
-use kperf_input::plugins;
+use kperf_input::plugins::PluginLoader;
 use kperf_runtime::{OpenContext, Runtime, RuntimeConfig};
 use kperf_tests::{
     kperf,
@@ -26,7 +26,7 @@ fn open_generator() -> Generator {
         ..RuntimeConfig::default()
     })
     .unwrap();
-    let source = plugins::resolve("kubelets").unwrap();
+    let source = PluginLoader::default().resolve("kubelets").unwrap();
     let plugin = runtime.load(&source.label, &source.bytes).unwrap();
     // Impersonation shows which node sends a request.
     let config = json!({"nodes": NODES, "objects": 2, "impersonate": true});

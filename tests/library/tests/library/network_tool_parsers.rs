@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_host::cli::net::to_json;
-use kperf_input::plugins;
+use kperf_input::plugins::PluginLoader;
 use kperf_runtime::{Runtime, RuntimeConfig, Tool, ToolOutput};
 use kperf_tests::{ChildProcess, Kperf, kperf, plugin_cache_dir};
 use net_tool::Exit;
@@ -12,7 +12,7 @@ use tool_samples::{Expected, Sample};
 
 /// Opens a built-in tool plugin in this process, because there are too many samples to start the binary for each.
 fn open_tool(runtime: &Runtime, benchmark: &str) -> Tool {
-    let source = plugins::resolve(benchmark).unwrap();
+    let source = PluginLoader::default().resolve(benchmark).unwrap();
     let plugin = runtime.load(&source.label, &source.bytes).unwrap();
     let config = plugin.resolve_config(None).unwrap();
     plugin.open_tool(&config).unwrap()

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Arg, Command, CommandFactory as _, builder::PossibleValue};
 use kperf_host::cli::{Cli, bench};
+use kperf_input::plugins::PluginLoader;
 use kperf_process::exit_code::Exit;
 use kperf_tests::generated_file_checks::assert_sections_current;
 
@@ -38,14 +39,17 @@ struct Section {
 
 #[test]
 fn cli_page_is_current() {
-    let mut cli = Cli::command();
+    let loader = PluginLoader::default();
+    let mut cli = Cli::with_help(&loader);
     cli.build();
     let global: Vec<Row> = cli.get_arguments().map(row).collect();
     let mut commands = Vec::new();
     add_subcommands(&cli, &cli, "", &mut commands);
     let shared = shared_groups(&commands);
     let bench = cli.find_subcommand("bench").unwrap();
-    let scenarios: Vec<Section> = bench::scenarios()
+    let scenarios: Vec<Section> = loader
+        .catalog()
+        .scenarios()
         .into_iter()
         .map(|name| scenario_section(name, bench))
         .collect();
