@@ -4,7 +4,7 @@
 //! and that it may wait for newer objects to go. So a pending finalizer holds back all later batches, with two exceptions:
 //!
 //! - After a stall, the newer objects follow.
-//! - After half of the timeout, everything but the support objects follows. A run that may have installed a controller keeps
+//! - After half of the timeout, everything but the support objects follows. A run that may have installed a controller retains
 //!   its whole set-up instead, so that a later cleanup can still succeed.
 //!
 //! A deletion that is still rejected after a stall has the same effect as half of the timeout. Objects that have only Kubernetes'
@@ -53,6 +53,31 @@ struct Blocker {
     is_rejected: bool,
 }
 
+/// What all blockers of a step have in common.
+#[derive(Clone, Copy, Debug)]
+struct Situation {
+    is_past_half_time: bool,
+    /// Whether the support objects may include a controller.
+    has_controller: bool,
+}
+
+/// What a blocker means for a batch that is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Effect {
+    /// The batch waits until the earlier wave is gone.
+    AwaitsWave,
+    /// The batch waits, because the finalizer may need its objects.
+    AwaitsFinalizer,
+    /// The batch has support objects, which wait for the finalizer without a limit.
+    SupportsFinalizer,
+    /// The batch does not depend on the blocker.
+    Independent,
+    /// The batch proceeds, because the stalled blocker may be waiting for it.
+    FollowsStall,
+    /// The batch proceeds, because waiting has not helped.
+    FollowsTimeout,
+}
+
 pub(super) struct Order {
     batcher: Batcher,
     /// The size of each batch whose deletion has started, and when that size last changed.
@@ -74,17 +99,18 @@ impl Order {
 
     pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
         let batches = self.batcher.batches(inventory);
-        let is_past_half_time = now >= self.half_time;
-        let has_controller = (batches.iter()).any(|batch| {
-            batch.is_support && is_due(batch) && is_controller_kind(&batch.key.resource)
-        });
-        let mut blockers = unlisted_kinds(inventory, is_past_half_time, has_controller);
+        let situation = Situation {
+            is_past_half_time: now >= self.half_time,
+            has_controller: batches.iter().any(|batch| {
+                batch.is_support && is_due(batch) && is_controller_kind(&batch.key.resource)
+            }),
+        };
+        let mut blockers = unlisted_kinds(inventory, situation);
         self.progress
             .retain(|key, _| batches.iter().any(|batch| batch.key == *key));
         self.retains_objects = false;
         for batch in &batches {
-            let is_held =
-                |blocker: &Blocker| blocker.holds_back(batch, is_past_half_time, has_controller);
+            let is_held = |blocker: &Blocker| blocker.holds_back(batch, situation);
             if is_due(batch) && !blockers.iter().any(is_held) {
                 self.progress.remove(&batch.key);
                 let due = batch
@@ -138,24 +164,52 @@ impl Order {
 }
 
 impl Blocker {
-    fn holds_back(&self, batch: &Batch<'_>, is_past_half_time: bool, has_controller: bool) -> bool {
-        let wave = batch.key.wave;
-        if !self.has_finalizers {
-            // Such objects may wait for a later wave, as a PersistentVolumeClaim waits for its pods.
-            return wave > self.wave
-                && self.wave < Wave::Namespaces
-                && !self.is_stalled
-                && !is_past_half_time;
+    fn holds_back(&self, batch: &Batch<'_>, situation: Situation) -> bool {
+        match self.effect_on(batch, situation) {
+            Effect::AwaitsWave | Effect::AwaitsFinalizer | Effect::SupportsFinalizer => true,
+            Effect::Independent | Effect::FollowsStall | Effect::FollowsTimeout => false,
         }
-        if batch.is_support {
+    }
+
+    fn effect_on(&self, batch: &Batch<'_>, situation: Situation) -> Effect {
+        if batch.key.wave < self.wave {
             // Unknown objects do not hold back the finalizers of known objects.
-            return wave >= self.wave;
+            Effect::Independent
+        } else if self.has_finalizers {
+            self.effect_of_finalizer(batch, situation)
+        } else {
+            self.effect_of_deletion(batch, situation)
         }
+    }
+
+    /// Objects without a finalizer may wait for a later wave, as a PersistentVolumeClaim waits for its pods.
+    fn effect_of_deletion(&self, batch: &Batch<'_>, situation: Situation) -> Effect {
+        if batch.key.wave == self.wave || self.wave >= Wave::Namespaces {
+            Effect::Independent
+        } else if self.is_stalled {
+            Effect::FollowsStall
+        } else if situation.is_past_half_time {
+            Effect::FollowsTimeout
+        } else {
+            Effect::AwaitsWave
+        }
+    }
+
+    fn effect_of_finalizer(&self, batch: &Batch<'_>, situation: Situation) -> Effect {
+        let wave = batch.key.wave;
         let is_newer = self.oldest.is_some_and(|oldest| batch.oldest > oldest);
-        let follows_stall = self.is_stalled && is_newer && wave <= Wave::Setup;
-        let follows_timeout = (is_past_half_time || self.is_rejected)
-            && (!has_controller || wave <= Wave::Measurement || batch.has_undeletable_contents);
-        wave >= self.wave && !follows_stall && !follows_timeout
+        let is_overdue = situation.is_past_half_time || self.is_rejected;
+        let is_retained_for_controller =
+            situation.has_controller && wave > Wave::Measurement && !batch.has_undeletable_contents;
+        if batch.is_support {
+            Effect::SupportsFinalizer
+        } else if self.is_stalled && is_newer && wave <= Wave::Setup {
+            Effect::FollowsStall
+        } else if is_overdue && !is_retained_for_controller {
+            Effect::FollowsTimeout
+        } else {
+            Effect::AwaitsFinalizer
+        }
     }
 }
 
@@ -168,11 +222,11 @@ fn is_due(batch: &Batch<'_>) -> bool {
 
 /// A kind that cannot be listed may have finalizers, so it holds back the CRDs, the namespaces and the support objects. It
 /// does so beyond half of the timeout, or after a denial, only if the run may have installed a controller for that kind.
-fn unlisted_kinds(
-    inventory: &Inventory,
-    is_past_half_time: bool,
-    has_controller: bool,
-) -> Vec<Blocker> {
+fn unlisted_kinds(inventory: &Inventory, situation: Situation) -> Vec<Blocker> {
+    let Situation {
+        is_past_half_time,
+        has_controller,
+    } = situation;
     let blocker = |is_rejected| Blocker {
         wave: Wave::Definitions,
         has_finalizers: true,
@@ -180,7 +234,7 @@ fn unlisted_kinds(
         is_stalled: true,
         is_rejected,
     };
-    let has_kept_kind = has_controller && inventory.ownership.has_unlisted_objects;
+    let has_retained_kind = has_controller && inventory.ownership.has_unlisted_objects;
     inventory
         .gaps()
         .filter(|(kind, namespace, gap)| {
@@ -191,7 +245,7 @@ fn unlisted_kinds(
                 || (is_transient(&gap.failure) && !is_past_half_time)
         })
         .map(|(_, _, gap)| blocker(!is_transient(&gap.failure)))
-        .chain(has_kept_kind.then(|| blocker(true)))
+        .chain(has_retained_kind.then(|| blocker(true)))
         .collect()
 }
 

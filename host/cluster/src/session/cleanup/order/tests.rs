@@ -263,3 +263,76 @@ fn container_of_a_forbidden_finalizer_precedes_the_objects_that_it_may_need() {
         assert_eq!(cleanup.deletions_at(STALL_TIMEOUT), ["issuers", "secrets"]);
     }
 }
+
+/// A deviation from a pending finalizer and an older batch of ordinary objects, early in a run without a controller.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Fact {
+    NoFinalizer,
+    Stalled,
+    Rejected,
+    UnknownAge,
+    NewerBatch,
+    SupportBatch,
+    UndeletableContents,
+    HalfTime,
+    Controller,
+}
+
+#[test]
+fn effect_of_a_blocker_on_a_batch() {
+    use Effect::*;
+    use Fact::*;
+    use Wave::{Definitions, Measurement, Namespaces, Setup, Support};
+
+    #[rustfmt::skip]
+    let cases: &[(Wave, Wave, &[Fact], Effect)] = &[
+        (Measurement, Setup,       &[NoFinalizer],                               AwaitsWave),
+        (Measurement, Measurement, &[NoFinalizer],                               Independent),
+        (Namespaces,  Support,     &[NoFinalizer, SupportBatch],                 Independent),
+        (Measurement, Support,     &[NoFinalizer, SupportBatch, Stalled],        FollowsStall),
+        (Measurement, Setup,       &[NoFinalizer, HalfTime, Controller],         FollowsTimeout),
+        (Definitions, Setup,       &[SupportBatch],                              Independent),
+        (Measurement, Measurement, &[NewerBatch],                                AwaitsFinalizer),
+        (Setup,       Setup,       &[SupportBatch, Stalled, NewerBatch],         SupportsFinalizer),
+        (Setup,       Support,     &[SupportBatch, HalfTime],                    SupportsFinalizer),
+        (Setup,       Setup,       &[Stalled, NewerBatch],                       FollowsStall),
+        (Setup,       Setup,       &[Stalled],                                   AwaitsFinalizer),
+        (Setup,       Setup,       &[Stalled, NewerBatch, UnknownAge],           AwaitsFinalizer),
+        (Setup,       Definitions, &[Stalled, NewerBatch],                       AwaitsFinalizer),
+        (Measurement, Setup,       &[HalfTime],                                  FollowsTimeout),
+        (Measurement, Setup,       &[Stalled, Rejected],                         FollowsTimeout),
+        (Measurement, Setup,       &[HalfTime, Controller],                      AwaitsFinalizer),
+        (Measurement, Measurement, &[HalfTime, Controller],                      FollowsTimeout),
+        (Measurement, Setup,       &[HalfTime, Controller, UndeletableContents], FollowsTimeout),
+    ];
+    for &(blocker_wave, batch_wave, facts, expected) in cases {
+        let has = |fact| facts.contains(&fact);
+        let blocker = Blocker {
+            wave: blocker_wave,
+            has_finalizers: !has(NoFinalizer),
+            oldest: (!has(UnknownAge)).then_some((Some(1), 0, 0, 0)),
+            is_stalled: has(Stalled),
+            is_rejected: has(Rejected),
+        };
+        let batch = Batch {
+            key: BatchKey {
+                wave: batch_wave,
+                resource: Resource::unresolved("", "widgets").into(),
+                has_finalizers: false,
+            },
+            objects: Vec::new(),
+            oldest: (Some(if has(NewerBatch) { 2 } else { 0 }), 0, 0, 0),
+            is_support: has(SupportBatch),
+            has_undeletable_contents: has(UndeletableContents),
+        };
+        let situation = Situation {
+            is_past_half_time: has(HalfTime),
+            has_controller: has(Controller),
+        };
+        assert_eq!(
+            blocker.effect_on(&batch, situation),
+            expected,
+            "{blocker_wave:?} before {batch_wave:?}: {facts:?}"
+        );
+    }
+}
