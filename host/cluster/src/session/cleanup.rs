@@ -9,7 +9,7 @@
 //! The run label only finds the candidates. Outside the run's namespaces, an object is never deleted if it is older than
 //! the run, or if its `managedFields` show another creator and it is no dependent of the run's objects. If the run's record
 //! is available, the object must also have a recorded UID, or be in a collection of the run's loads or in the existing
-//! namespace that the run uses. An object of the run is kept if its deletion would delete [foreign objects](foreign_objects).
+//! namespace that the run uses. An object of the run is retained if its deletion would delete [foreign objects](foreign_objects).
 //!
 //! An update by a load may remove the label. If the run has a set-up or uses an existing namespace, a recorded UID is
 //! therefore enough.

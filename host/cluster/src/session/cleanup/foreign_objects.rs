@@ -23,11 +23,11 @@ use crate::{
     },
 };
 
-/// Why an object must be kept, and the next step, by the object's UID.
+/// Why an object must be retained, and the next step, by the object's UID.
 type Reasons = BTreeMap<String, String>;
 
 impl Cleaner {
-    /// Keeps those objects of a batch whose deletion would delete foreign objects. Returns whether there are any.
+    /// Retains those objects of a batch whose deletion would delete foreign objects. Returns whether there are any.
     pub(super) async fn protect_foreign_objects(
         &self,
         inventory: &mut Inventory,
@@ -51,18 +51,18 @@ impl Cleaner {
             true => self.find_adopters(&due).await,
             false => self.find_shared_definitions(inventory, &due).await,
         };
-        let mut has_kept = false;
+        let mut has_retained = false;
         for object in &due {
             let reason = match &found {
                 Ok(reasons) => reasons.get(&object.uid).cloned(),
                 Err(failure) => Some(describe_failure(failure)),
             };
             if let Some(reason) = reason {
-                inventory.keep(&name, object, &reason);
-                has_kept = true;
+                inventory.retain(&name, object, &reason);
+                has_retained = true;
             }
         }
-        has_kept
+        has_retained
     }
 
     fn is_in_run_namespace(&self, object: &ListedObject) -> bool {

@@ -15,10 +15,10 @@ pub(super) struct Ownership {
     /// The run's objects and their dependents, including those that are gone.
     pub(super) run_uids: HashSet<String>,
     /// The run's objects whose deletion would delete foreign objects, each with a message that names these.
-    pub(super) kept: Vec<(LeftoverObject, String)>,
-    /// The kept objects and their dependents.
-    kept_uids: HashSet<String>,
-    /// Whether a kept CRD may have objects of the run that cannot be listed.
+    pub(super) retained: Vec<(LeftoverObject, String)>,
+    /// The retained objects and their dependents.
+    retained_uids: HashSet<String>,
+    /// Whether a retained CRD may have objects of the run that cannot be listed.
     pub(super) has_unlisted_objects: bool,
 }
 
@@ -36,12 +36,12 @@ impl Inventory {
             }
         }
         add_dependents(&mut ownership.run_uids, &dependents);
-        if !ownership.kept_uids.is_empty() {
+        if !ownership.retained_uids.is_empty() {
             let objects: Vec<_> = self
                 .objects_and_dependents()
                 .map(|(_, object)| object)
                 .collect();
-            add_dependents(&mut ownership.kept_uids, &objects);
+            add_dependents(&mut ownership.retained_uids, &objects);
         }
         let namespaces = self.run_namespaces(&ownership.run_uids);
         let is_of_run = |object: &ListedObject| {
@@ -62,10 +62,10 @@ impl Inventory {
             }
             listing
                 .owned
-                .retain(|_, object| !ownership.kept_uids.contains(&object.uid));
+                .retain(|_, object| !ownership.retained_uids.contains(&object.uid));
             listing
                 .dependents
-                .retain(|object| !ownership.kept_uids.contains(&object.uid));
+                .retain(|object| !ownership.retained_uids.contains(&object.uid));
         }
         self.ownership = ownership;
     }
@@ -84,7 +84,7 @@ impl Inventory {
     }
 
     /// Excludes an object of the run, and its dependents, from the cleanup. `reason` includes the next step.
-    pub(super) fn keep(&mut self, resource: &str, object: &ListedObject, reason: &str) {
+    pub(super) fn retain(&mut self, resource: &str, object: &ListedObject, reason: &str) {
         let leftover = LeftoverObject {
             resource: resource.to_owned(),
             namespace: object.namespace.clone(),
@@ -93,8 +93,8 @@ impl Inventory {
             is_blocker: true,
         };
         let message = format!("kept {resource} {}, because {reason}", object.full_name());
-        self.ownership.kept.push((leftover, message));
-        self.ownership.kept_uids.insert(object.uid.clone());
+        self.ownership.retained.push((leftover, message));
+        self.ownership.retained_uids.insert(object.uid.clone());
         let unlisted = self.containers_with_unlisted_objects();
         self.ownership.has_unlisted_objects |= unlisted.definitions.contains(&object.full_name());
         self.containers.definitions.remove(&object.full_name());

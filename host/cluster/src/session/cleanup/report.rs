@@ -81,7 +81,7 @@ pub(super) fn conclude(
             ));
         }
     }
-    for (leftover, message) in &inventory.ownership.kept {
+    for (leftover, message) in &inventory.ownership.retained {
         report.leftover_count += 1;
         report.leftovers.push(leftover.clone());
         report.errors.push(message.clone());
