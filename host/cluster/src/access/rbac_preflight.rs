@@ -38,6 +38,24 @@ impl Permission {
         }
     }
 
+    /// A permission in one namespace.
+    pub const fn in_namespace(
+        verbs: &'static [&'static str],
+        group: &'static str,
+        resource: &'static str,
+    ) -> Self {
+        Self::new(verbs, group, resource, true)
+    }
+
+    /// A permission for a cluster-scoped resource, or in all namespaces.
+    pub const fn cluster_wide(
+        verbs: &'static [&'static str],
+        group: &'static str,
+        resource: &'static str,
+    ) -> Self {
+        Self::new(verbs, group, resource, false)
+    }
+
     /// `pods` or `roles.rbac.authorization.k8s.io`.
     fn qualified_resource(&self) -> String {
         if self.group.is_empty() {

@@ -3,6 +3,7 @@
 use super::names::NAMESPACE;
 use crate::{access::rbac_preflight::Permission, run_preview::Intents};
 
+const CORE: &str = "";
 const RBAC: &str = "rbac.authorization.k8s.io";
 const APF: &str = "flowcontrol.apiserver.k8s.io";
 const READ_WRITE: &[&str] = &["create", "update", "patch", "watch", "list", "get"];
@@ -13,37 +14,37 @@ const BY_LABEL: &[&str] = &["create", "list", "patch", "deletecollection"];
 
 /// The rules of KWOK's ClusterRole. Users can grant only permissions that they hold.
 pub(super) const KWOK: &[Permission] = &[
-    Permission::new(READ_WRITE, "", "events", false),
-    Permission::new(&["watch", "list", "get"], "", "nodes", false),
-    Permission::new(&["update", "patch"], "", "nodes/status", false),
-    Permission::new(
+    Permission::cluster_wide(READ_WRITE, CORE, "events"),
+    Permission::cluster_wide(&["watch", "list", "get"], CORE, "nodes"),
+    Permission::cluster_wide(&["update", "patch"], CORE, "nodes/status"),
+    Permission::cluster_wide(
         &["watch", "list", "get", "delete", "update", "patch"],
-        "",
+        CORE,
         "pods",
-        false,
     ),
-    Permission::new(&["update", "patch"], "", "pods/status", false),
-    Permission::new(READ_WRITE, "coordination.k8s.io", "leases", false),
+    Permission::cluster_wide(&["update", "patch"], CORE, "pods/status"),
+    Permission::cluster_wide(READ_WRITE, "coordination.k8s.io", "leases"),
 ];
 
+/// What `add` and `delete` send. The namespaced objects of all pools are in [`NAMESPACE`].
 const LIFECYCLE: &[Permission] = &[
-    Permission::new(BY_NAME, "", "namespaces", false),
-    Permission::new(BY_NAME, RBAC, "clusterroles", false),
-    Permission::new(BY_NAME, RBAC, "clusterrolebindings", false),
-    Permission::new(BY_NAME, APF, "flowschemas", false),
-    Permission::new(BY_NAME, APF, "prioritylevelconfigurations", false),
-    Permission::new(BY_LABEL, "", "nodes", false),
-    Permission::new(BY_LABEL, "", "configmaps", true),
-    Permission::new(BY_LABEL, "", "serviceaccounts", true),
-    Permission::new(BY_LABEL, "apps", "statefulsets", true),
-    Permission::new(&["get"], "", "configmaps", true),
-    Permission::new(&["get"], "apps", "statefulsets", true),
-    Permission::new(&["deletecollection"], "", "pods", true),
+    Permission::cluster_wide(BY_NAME, CORE, "namespaces"),
+    Permission::cluster_wide(BY_NAME, RBAC, "clusterroles"),
+    Permission::cluster_wide(BY_NAME, RBAC, "clusterrolebindings"),
+    Permission::cluster_wide(BY_NAME, APF, "flowschemas"),
+    Permission::cluster_wide(BY_NAME, APF, "prioritylevelconfigurations"),
+    Permission::cluster_wide(BY_LABEL, CORE, "nodes"),
+    Permission::in_namespace(BY_LABEL, CORE, "configmaps"),
+    Permission::in_namespace(BY_LABEL, CORE, "serviceaccounts"),
+    Permission::in_namespace(BY_LABEL, "apps", "statefulsets"),
+    Permission::in_namespace(&["get"], CORE, "configmaps"),
+    Permission::in_namespace(&["get"], "apps", "statefulsets"),
+    Permission::in_namespace(&["deletecollection"], CORE, "pods"),
     // These lists show whether the shared objects are still in use.
-    Permission::new(&["list"], APF, "flowschemas", false),
-    Permission::new(&["list"], "", "secrets", true),
-    Permission::new(&["list"], "apps", "deployments", true),
-    Permission::new(&["list"], "batch", "jobs", true),
+    Permission::cluster_wide(&["list"], APF, "flowschemas"),
+    Permission::in_namespace(&["list"], CORE, "secrets"),
+    Permission::in_namespace(&["list"], "apps", "deployments"),
+    Permission::in_namespace(&["list"], "batch", "jobs"),
 ];
 
 /// Adds the permissions for a pool to a preview.
