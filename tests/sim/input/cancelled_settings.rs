@@ -154,7 +154,7 @@ fn conflicting_values_of_set_are_rejected() {
     kperf.write("load.yaml", &profile("total: 1"));
     for (input, key) in [
         ("load.yaml", "specs.0.total"),
-        ("--plugin=stale_list", "limit"),
+        ("--plugin=quorum_list", "limit"),
     ] {
         let first = format!("--set={key}=2");
         let message = format!("a later --set overrides `{key}`");
@@ -168,7 +168,7 @@ fn conflicting_values_of_set_are_rejected() {
         .run(&[
             "plugin",
             "inspect",
-            "stale_list",
+            "quorum_list",
             "--set=limit=2",
             "--set=limit=3",
         ])
