@@ -9,7 +9,7 @@
 use clap::{CommandFactory as _, Parser, Subcommand};
 use kperf_input::{duration::parse_seconds_or_duration, plugins::PluginLoader, units};
 use kperf_process::exit_code::{Exit, ExitError};
-use kperf_run::{Invocation, earlier_reports, output::live_progress::LiveView, signals};
+use kperf_run::{Invocation, output::live_progress::LiveView, signals};
 
 use self::help::CommandExt as _;
 pub use self::{
@@ -214,9 +214,9 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
     kperf_process::terminal::init(cli.verbose > 0, cli.plain);
     let live = LiveView::new(cli.plain);
     if cli.command.may_run_test() {
-        signals::start_listener();
+        signals::start_listener(invocation);
     }
-    let result = match cli.command {
+    match cli.command {
         Command::Check(args) => check::run(&args, invocation, live),
         Command::Run(args) => run::run(&args, invocation, live),
         Command::Search(args) => capacity_search::run(&args, invocation, live),
@@ -224,14 +224,14 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
         Command::Runner { command } => kperf_runner_command::run(command, invocation, live),
         Command::Audit(args) => prometheus_audit::run(&args, invocation),
         Command::RunnerGroup(args) => runner_group::run(args, invocation, &live),
-        Command::Cleanup(args) => cleanup::run(&args, &live),
+        Command::Cleanup(args) => cleanup::run(&args, invocation, &live),
         Command::Report(args) => report::run(&args, invocation),
         Command::Merge(args) => merge::run(&args, invocation, &live),
         Command::Compare(args) => compare::run(&args, invocation, &live),
         Command::Top(args) => top::run(&args, invocation),
         Command::Net { command } => net::run(command, invocation, &live),
-        Command::Data { command } => data_command::run(command, &live),
-        Command::Vc { command } => virtual_cluster::run(command, &live),
+        Command::Data { command } => data_command::run(command, invocation, &live),
+        Command::Vc { command } => virtual_cluster::run(command, invocation, &live),
         Command::Warmup(args) => warmup::run(&args, invocation, &live),
         Command::New(args) => new_test::run(&args),
         Command::Validate(args) => validate::run(&args, invocation, &live),
@@ -239,24 +239,7 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
         Command::Sim(args) => sim::run(&args),
         Command::Completions(args) => completions_and_man::completions(&args),
         Command::Man(args) => completions_and_man::man(&args, invocation),
-    };
-    signals::allow_exit();
-    match &result {
-        Ok(Exit::Interrupted)
-        | Err(ExitError {
-            exit: Exit::Interrupted,
-            ..
-        }) => earlier_reports::record_interruption(),
-        Ok(Exit::Success) => {}
-        // Invalid input and a plugin that cannot be loaded leave the files of an earlier run unchanged.
-        Ok(_)
-        | Err(ExitError {
-            exit: Exit::Usage | Exit::Plugin,
-            ..
-        }) => earlier_reports::record_missing_runs(),
-        Err(error) => earlier_reports::record_error(error),
     }
-    result
 }
 
 /// Parses a non-negative rate per second.

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use kperf_host::cli::{dispatch, usage_errors};
 use kperf_input::plugins;
-use kperf_process::{open_file_limit, terminal};
-use kperf_run::{Invocation, server_warnings};
+use kperf_process::open_file_limit;
+use kperf_run::Invocation;
 
 /// TLS allocates for every record. With 64 KiB bodies, mimalloc saves 5 to 10 % CPU (measured with `compare cost`).
 #[global_allocator]
@@ -17,16 +17,8 @@ fn main() -> ExitCode {
     }
     open_file_limit::raise_limit();
     let invocation = Invocation::from_environment();
-    kperf_run::earlier_reports::set_loader(&invocation.plugins);
+
     let result = usage_errors::parse(std::env::args_os(), &invocation.plugins)
         .map_or_else(Ok, |cli| dispatch(cli, &invocation));
-    server_warnings::print_unreported();
-    let exit = match result {
-        Ok(exit) => exit,
-        Err(error) => {
-            terminal::print_message(format_args!("error: {error}"));
-            error.exit
-        }
-    };
-    terminal::summary::finish(exit).into()
+    invocation.finish(result).into()
 }

@@ -23,7 +23,7 @@ mod request;
 mod resource_path;
 pub(crate) mod retry;
 pub(crate) mod security_context;
-pub mod server_warnings;
+pub(crate) mod server_warnings;
 pub(crate) mod streaming;
 pub(crate) mod transport;
 pub mod typed_objects;

@@ -55,3 +55,4 @@ pub use options::TrackOptions;
 pub use spec::{Check, Milestone, Op, TrackSpec};
 pub use tracked_object::{MilestoneTimestamp, ObjectRecord};
 pub use tracker::{Tracker, WaitOutcome};
+pub use tracker_thread::TrackerThreads;

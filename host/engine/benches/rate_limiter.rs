@@ -107,6 +107,7 @@ fn main() {
         tls: None,
         headers: Arc::new(HeaderMap::new()),
         proxy: None,
+        warnings: Default::default(),
     };
     let config = EngineConfig {
         shards: Some(1),

@@ -6,6 +6,8 @@ use http::{HeaderMap, HeaderValue};
 
 pub use kperf_formats::stages::{Stage, Stages};
 
+use crate::warning_header::SharedWarnings;
+
 #[derive(Clone, Debug)]
 pub struct Target {
     /// Host name or address as written in the URL; also sent as `:authority`.
@@ -21,6 +23,8 @@ pub struct Target {
     /// after a 401, so that renewed credentials take effect.
     pub headers: Arc<dyn HeaderProvider>,
     pub proxy: Option<Proxy>,
+    /// Collects the warnings that the server sends to any client of this target.
+    pub warnings: SharedWarnings,
 }
 
 #[derive(Clone, Debug)]

@@ -1,6 +1,8 @@
 //! Collects the texts of `Warning` headers (RFC 7234, section 5.5), with which an API server reports unknown fields,
 //! deprecated APIs and admission warnings.
 
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
 /// A warning may name its object, so a load can cause any number of distinct warnings.
 pub const MAX_WARNINGS: usize = 20;
 /// kube-apiserver's limit for all warnings of a response.
@@ -54,6 +56,16 @@ impl Warnings {
                 _ => {}
             }
         }
+    }
+}
+
+/// The warnings of several clients, until they are reported. Clones share their state.
+#[derive(Clone, Debug, Default)]
+pub struct SharedWarnings(Arc<Mutex<Warnings>>);
+
+impl SharedWarnings {
+    pub fn lock(&self) -> MutexGuard<'_, Warnings> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -14,7 +14,7 @@ use kperf_cluster::{Environment, TargetSource, kube_config, to_kubeconfig};
 use kperf_input::common_keys::experiment::CommandSpec;
 use kperf_plan::RunRequest;
 use kperf_process::{blocking_runtime::BlockingRuntime, programs, watchdog::Watchdog};
-use kperf_run::{output::live_progress::LiveView, signals, target::TargetChoice};
+use kperf_run::{Invocation, output::live_progress::LiveView, signals, target::TargetChoice};
 use serde_json::json;
 use tempfile::NamedTempFile;
 
@@ -69,6 +69,7 @@ pub(super) fn environment_name(name: &str) -> String {
 }
 
 pub(super) struct Commands {
+    invocation: Invocation,
     environment: Vec<(String, OsString)>,
     /// Receives the output, which may contain secrets. Unlike a pipe, a file lets a server outlive its command.
     log: PathBuf,
@@ -99,6 +100,7 @@ impl Commands {
             set(&environment_name(name), text.into());
         }
         Ok(Self {
+            invocation: request.invocation.clone(),
             environment,
             log: report.with_extension("log"),
             timeout,
@@ -158,7 +160,7 @@ impl Commands {
     }
 
     async fn execute(&self, stage: Stage, command: &CommandSpec) -> anyhow::Result<()> {
-        let stop = signals::new_stop();
+        let stop = signals::new_stop(&self.invocation);
         let spawn = || {
             let log = File::options()
                 .create(true)

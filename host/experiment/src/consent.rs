@@ -1,11 +1,10 @@
 //! Asks once for the changes that all variants make to existing objects.
 
 use kperf_plan::{Mode, RunPlan, Workload};
-use kperf_process::{exit_code::ExitError, shutdown};
+use kperf_process::exit_code::ExitError;
 use kperf_run::{
     consent::{Consent, ForeignChanges},
     output::live_progress::LiveView,
-    target,
 };
 use kperf_workloads::benchmark;
 
@@ -16,7 +15,7 @@ impl Experiment<'_> {
     /// experiment with commands repeat the preview until one of them asks.
     pub(super) fn obtain_consent(&self, live: &LiveView) -> Result<Consent, ExitError> {
         let mut changes = ForeignChanges::default();
-        let stop = shutdown::signal();
+        let stop = self.base.invocation.shutdown.signal();
         for variant in self
             .variants
             .iter()
@@ -29,7 +28,7 @@ impl Experiment<'_> {
             request.mode = Mode::Preview;
             // The validation has printed the warnings.
             let RunPlan { job, workload, .. } = kperf_plan::resolve(&request, &mut drop)?;
-            let target = target::resolve(&job.target)?;
+            let target = job.resolve_target()?;
             let writes = match &workload {
                 Workload::Load(load) => load.writes(&job, &target)?,
                 Workload::Benchmark(plan) => benchmark::writes(&job, plan, &target, live)?,

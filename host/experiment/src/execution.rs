@@ -18,11 +18,11 @@ use kperf_input::{
 use kperf_plan::RunRequest;
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
-    shutdown,
     terminal::print_message,
 };
 use kperf_results::compare::next_look;
 use kperf_run::{
+    Invocation,
     consent::{Consent, NoConsent},
     job::{Job, RunOutcome, Supervisor},
     output::{
@@ -53,6 +53,7 @@ use super::{
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Execution<'a> {
+    invocation: &'a Invocation,
     experiment: &'a Experiment<'a>,
     validated: Validated,
     directory: Arc<ResultsDirectory>,
@@ -82,6 +83,7 @@ impl<'a> Execution<'a> {
             .clone()
             .or_else(|| targets.describe());
         let execution = Self {
+            invocation: &experiment.base.invocation,
             experiment,
             validated,
             directory: Arc::new(directory),
@@ -113,8 +115,8 @@ impl<'a> Execution<'a> {
 
     /// Executes each run that has no complete report, and the repetitions that a gate needs. An error ends the experiment.
     pub(super) fn run_all(&mut self) -> Result<(), ExitError> {
-        signals::new_stop();
-        signals::forbid_early_exit();
+        signals::new_stop(self.invocation);
+
         let directory = Arc::clone(&self.directory);
         let total = directory.planned_runs();
         self.live.print_message(&format!(
@@ -142,7 +144,7 @@ impl<'a> Execution<'a> {
             directory.extend(self.experiment, next);
             self.run_pending()?;
         }
-        check_interrupt()
+        self.check_interrupt()
     }
 
     fn run_pending(&mut self) -> Result<(), ExitError> {
@@ -152,7 +154,7 @@ impl<'a> Execution<'a> {
             .filter(|&index| !directory.state(index).has_report())
             .collect();
         for (done, &index) in pending.iter().enumerate() {
-            check_interrupt()?;
+            self.check_interrupt()?;
             directory.check_exists().or_exit(Exit::Output)?;
             if let Some(file) = self.validated.inputs.changed_input() {
                 return Err(anyhow!(
@@ -181,7 +183,7 @@ impl<'a> Execution<'a> {
                     .record(directory.order[index], start.elapsed());
             }
         }
-        check_interrupt()
+        self.check_interrupt()
     }
 
     /// Reschedules the runs whose reports are lost. A report with an error is kept: its variant may crash the server every time.
@@ -265,7 +267,7 @@ impl<'a> Execution<'a> {
         } else {
             self.run_commands(index, Stage::Before)?;
         }
-        check_interrupt()?;
+        self.check_interrupt()?;
         self.experiment.request(variant)
     }
 
@@ -279,7 +281,9 @@ impl<'a> Execution<'a> {
                 .warn("skipping `after`, because the target has changed")
         })?;
         match self.run_commands(index, Stage::After) {
-            Err(error) if !must_succeed && !shutdown::is_requested() => self.live.warn(error),
+            Err(error) if !must_succeed && !self.invocation.shutdown.is_requested() => {
+                self.live.warn(error)
+            }
             result => result?,
         }
         self.directory
@@ -358,7 +362,7 @@ impl<'a> Execution<'a> {
             result: Mutex::default(),
         });
         // The warnings of an earlier run or cleanup do not belong in this run's report.
-        server_warnings::print_unreported();
+        server_warnings::print_unreported(self.invocation);
         let exit = kperf_plan::resolve(&request, &mut |warning| self.live.warn(warning)).and_then(
             |mut plan| {
                 if self.only_reports_errors(&plan.job) {
@@ -426,10 +430,11 @@ impl<'a> Execution<'a> {
             && !self.run_outputs.is_empty()
             && let Ok(Some(report)) = read_run(&stored_path(self.directory.path.join(&run.report)))
         {
-            check_interrupt()?;
+            self.check_interrupt()?;
             self.live
                 .print_message(&format!("run {}: retrying the export", index + 1));
-            let exporters = Exporters::start(self.outputs_of(run), &report.run_id)?;
+            let exporters =
+                Exporters::start(self.outputs_of(run), &report.run_id, self.invocation)?;
             if exporters.finish(*report).print_failures() {
                 self.directory
                     .update(index, |state| state.pending_export = false)?;
@@ -438,8 +443,15 @@ impl<'a> Execution<'a> {
         Ok(())
     }
 
+    fn check_interrupt(&self) -> Result<(), ExitError> {
+        match self.invocation.shutdown.is_requested() {
+            true => Err(anyhow!("the experiment was interrupted")).or_exit(Exit::Interrupted),
+            false => Ok(()),
+        }
+    }
+
     fn record_failure(&self, index: usize, error: &ExitError) -> Result<(), ExitError> {
-        if shutdown::is_requested() {
+        if self.invocation.shutdown.is_requested() {
             return Ok(());
         }
         self.live
@@ -475,13 +487,6 @@ impl<'a> Execution<'a> {
 /// Formats an error for the journal and the table.
 pub(super) fn summarise(error: &ExitError) -> String {
     kperf_text::one_line(&redact_output(&format!("{:#}", error.error)), 500)
-}
-
-fn check_interrupt() -> Result<(), ExitError> {
-    match shutdown::is_requested() {
-        true => Err(anyhow!("the experiment was interrupted")).or_exit(Exit::Interrupted),
-        false => Ok(()),
-    }
 }
 
 struct RunRecorder {

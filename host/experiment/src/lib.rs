@@ -44,10 +44,7 @@ use kperf_input::{
     yaml_value::Yaml,
 };
 use kperf_plan::{Mode, Outline, RunRequest};
-use kperf_process::{
-    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    shutdown,
-};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_report::Outcome;
 use kperf_results::{
     compare::{MAX_REPETITIONS, MIN_REPETITIONS},
@@ -55,14 +52,13 @@ use kperf_results::{
 };
 use kperf_run::{
     consent::NoConsent,
-    earlier_reports,
+    earlier_reports::{self, InputLoading},
     output::{
         live_progress::LiveView,
         run_exporters::{
             ExportTarget, Exporters, check_outputs, ignored_settings, prepare_for_table,
         },
     },
-    signals,
 };
 use kperf_variables::used_in;
 use serde_json::{Map, Value};
@@ -230,8 +226,9 @@ impl<'a> Experiment<'a> {
             .join(", ")
     }
 
-    /// Validates every variant, and then previews or executes the runs.
-    pub fn run(&self, live: &LiveView) -> Result<Exit, ExitError> {
+    /// Validates every variant, and then previews or executes the runs. `loading` ends once their outputs are known.
+    pub fn run(&self, loading: Option<InputLoading>, live: &LiveView) -> Result<Exit, ExitError> {
+        let invocation = &self.base.invocation;
         let outputs = self.base.outputs.prepare(&mut self.base.new_plugins()?)?;
         self.base.protect_inputs(&outputs)?;
         let (run_outputs, mut outputs): (Vec<_>, Vec<_>) = outputs
@@ -246,14 +243,15 @@ impl<'a> Experiment<'a> {
         }
         review.finish().or_exit(Exit::Usage)?;
         let output_warnings = [check_outputs(&outputs)?, check_outputs(&run_outputs)?].concat();
-        if self.base.mode == Mode::Execute {
+        let tracked = (self.base.mode == Mode::Execute).then(|| {
             earlier_reports::track(
+                invocation,
                 outputs
                     .iter()
                     .chain(&self.outputs_of_new_runs(&run_outputs)),
-            );
-        }
-        signals::allow_exit();
+            )
+        });
+        drop(loading);
         // A part of a split number, such as `000`, may be the invalid value.
         let mut validated = self
             .validate(&mut |warning| live.warn(warning))
@@ -264,7 +262,9 @@ impl<'a> Experiment<'a> {
         }
         let consent = self.obtain_consent(live)?;
         let mut execution = Execution::open(self, validated, run_outputs, consent, live)?;
-        earlier_reports::replace();
+        if let Some(tracked) = tracked {
+            tracked.replace();
+        }
         let stopped = match execution.run_all() {
             Err(error) if error.error.is::<NoConsent>() => return Err(error),
             result => result.err(),
@@ -308,6 +308,7 @@ impl<'a> Experiment<'a> {
         stopped: Option<ExitError>,
         outputs: Vec<ExportTarget>,
     ) -> Result<Exit, ExitError> {
+        let invocation = &self.base.invocation;
         let mut report = match tabulation::tabulate(&[directory.to_owned()], &[], &self.table) {
             Ok(report) => report,
             Err(error) => {
@@ -321,17 +322,17 @@ impl<'a> Experiment<'a> {
         if let Some(error) = stopped {
             let outcome = match error.exit {
                 Exit::Leftovers => Outcome::Leftovers,
-                _ if shutdown::is_requested() => Outcome::Interrupted,
+                _ if invocation.shutdown.is_requested() => Outcome::Interrupted,
                 exit => exit.to_error_outcome(),
             };
             report.answer.outcome = outcome.to_string();
             report.answer.message = execution::summarise(&error);
             exit = outcome.into();
         }
-        let exporters = Exporters::start(outputs, &report.run_id)?;
+        let exporters = Exporters::start(outputs, &report.run_id, invocation)?;
         let on_stderr = exporters.uses_stdout();
         Ok(kperf_run::print_and_export(
-            report, exit, exporters, on_stderr,
+            report, exit, exporters, on_stderr, invocation,
         ))
     }
 }

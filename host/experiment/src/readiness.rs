@@ -8,7 +8,6 @@ use kperf_plan::RunRequest;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    shutdown,
     terminal::print_message,
 };
 use kperf_run::{
@@ -59,9 +58,11 @@ pub(super) fn context_of(source: &TargetSource) -> Option<String> {
 
 pub(super) fn connect(request: &RunRequest) -> Result<ClusterConnection, ExitError> {
     match &request.target.choice {
-        Ok(choice) => {
-            ClusterConnection::open(choice, BlockingRuntime::new().or_exit(Exit::Failure)?)
-        }
+        Ok(choice) => ClusterConnection::open(
+            choice,
+            BlockingRuntime::new().or_exit(Exit::Failure)?,
+            &request.invocation,
+        ),
         Err(reason) => bail_usage!("{reason}"),
     }
 }
@@ -98,7 +99,7 @@ pub(super) fn wait(
             Err(error)
                 if error.exit == Exit::Target
                     && start.elapsed() < timeout
-                    && !shutdown::is_requested() =>
+                    && !request.invocation.shutdown.is_requested() =>
             {
                 error
             }

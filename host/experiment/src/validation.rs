@@ -7,7 +7,7 @@ use kperf_input::{overrides::Override, settings::Settings, warning::InputReview}
 use kperf_plan::{Mode, Warning};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    shutdown,
+    shutdown::Shutdown,
     terminal::{line_filter::LineFilter, slow_step::SlowStep},
 };
 use kperf_run::output::live_progress::LiveView;
@@ -86,7 +86,7 @@ impl Experiment<'_> {
     ) -> Result<CheckedVariants, ExitError> {
         let mut checked = CheckedVariants::default();
         for variant in &self.variants {
-            check_interruption()?;
+            check_interruption(&self.base.invocation.shutdown)?;
             self.check_commands(variant, warn)?;
             self.check_plan(variant, &mut checked, warn)
                 .map_err(|error| in_variant(self.suggest_flag(error, variant), variant))?;
@@ -173,7 +173,7 @@ impl Experiment<'_> {
         let mut summary = format!("experiment: {}", self.describe());
         let mut filter = LineFilter::default();
         for (index, variant) in self.variants.iter().enumerate() {
-            check_interruption()?;
+            check_interruption(&self.base.invocation.shutdown)?;
             let mut heading = format!("variant {}", variant.name);
             if index > 0 {
                 heading += " (only lines that differ from the first variant)";
@@ -186,7 +186,13 @@ impl Experiment<'_> {
             }
             live.print_message(&heading);
             let previewed = filter
-                .apply(|| kperf_plan::run(&self.request(variant)?, LiveView::new(live.is_plain())))
+                .apply(|| {
+                    kperf_plan::run(
+                        &self.request(variant)?,
+                        None,
+                        LiveView::new(live.is_plain()),
+                    )
+                })
                 .and_then(|exit| match exit {
                     Exit::Success => Ok(()),
                     exit => Err(anyhow!("the dry run failed")).or_exit(exit),
@@ -209,8 +215,8 @@ impl Experiment<'_> {
     }
 }
 
-fn check_interruption() -> Result<(), ExitError> {
-    match shutdown::is_requested() {
+fn check_interruption(shutdown: &Shutdown) -> Result<(), ExitError> {
+    match shutdown.is_requested() {
         true => Err(Exit::Interrupted.with_error(anyhow!(
             "interrupted before the first run; nothing was changed"
         ))),

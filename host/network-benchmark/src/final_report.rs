@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::EndReason;
 use kperf_network as net;
-use kperf_process::exit_code::Exit;
+use kperf_process::{exit_code::Exit, shutdown::Shutdown};
 use kperf_report::{self as report, Severity};
 use kperf_results::{
     names::{code, metric},
@@ -35,6 +35,7 @@ pub fn conclude(
     run: &net::NetworkRun,
     criteria: &PassCriteria,
     has_leftovers: bool,
+    shutdown: &Shutdown,
 ) -> Conclusion {
     let mut results = collect_results(facts, run);
     let checks: Vec<net::ToleranceCheck> = criteria
@@ -78,7 +79,7 @@ pub fn conclude(
         has_leftovers,
         ..ConclusionInputs::default()
     };
-    let exit = kperf_run::conclude(&mut summary, &inputs);
+    let exit = kperf_run::conclude(&mut summary, &inputs, shutdown);
     let mut displayed = explain_tolerances(summary.clone(), &checks);
     // The result names the missing program, which the findings would repeat for every pair.
     let not_installed = format!("network/{}", net::ToolError::NOT_INSTALLED);

@@ -48,6 +48,7 @@ impl Resolver<'_> {
             &request.target()?,
             request.namespace.as_deref(),
             options.scale,
+            &request.invocation,
         );
         let permissions = match queried {
             // The preview reports the target. An experiment may start its cluster later.

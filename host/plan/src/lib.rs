@@ -42,7 +42,8 @@ use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::ThresholdSpec;
 pub use kperf_run::job::Mode;
 use kperf_run::{
-    FinishedRun, earlier_reports,
+    FinishedRun,
+    earlier_reports::{self, InputLoading},
     job::Job,
     output::{live_progress::LiveView, run_exporters::ignored_settings},
     setup::Setup,
@@ -66,15 +67,21 @@ use self::{
     unused_flags::{Feature, UsedFeatures},
 };
 
-/// Resolves and runs a request, which may stand for several runs.
-pub fn run(request: &RunRequest, live: LiveView) -> Result<Exit, ExitError> {
+/// Resolves and runs a request, which may stand for several runs. `loading` ends once their outputs are known.
+pub fn run(
+    request: &RunRequest,
+    loading: Option<InputLoading>,
+    live: LiveView,
+) -> Result<Exit, ExitError> {
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut resolver = Resolver::new(request, request.new_plugins()?, warn);
     let kind = resolver.detect_input()?;
     match multiple_runs::split(request, kind.as_ref())? {
-        Some(runs) => multiple_runs::run(runs, request.loader(), &live),
+        Some(runs) => multiple_runs::run(runs, &request.invocation, loading, &live),
         None => {
-            earlier_reports::confirm_single_run();
+            if let Some(loading) = loading {
+                loading.confirm_single_run();
+            }
             Ok(resolver.resolve(kind)?.run(live)?.exit)
         }
     }
@@ -323,7 +330,7 @@ impl<'a> Resolver<'a> {
         }
         // An experiment records the failures of its runs itself.
         if request.mode == Mode::Execute && !request.is_in_experiment {
-            earlier_reports::track(&outputs);
+            earlier_reports::track(&request.invocation, &outputs);
         }
         let prometheus = request.prometheus.clone().map(|config| {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)

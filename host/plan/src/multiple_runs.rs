@@ -5,13 +5,14 @@ use std::path::Path;
 use anyhow::{Context as _, anyhow};
 use kperf_input::{
     format_detection::{FileKind, SuiteTest, detect_file_kind},
-    plugins::{PluginLoader, file_access::FileAccess, shorthands},
+    plugins::{file_access::FileAccess, shorthands},
 };
-use kperf_process::{
-    exit_code::{Exit, ExitError, OrExit as _},
-    shutdown,
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_run::{
+    Invocation,
+    earlier_reports::{self, InputLoading},
+    output::{live_progress::LiveView, run_exporters::ExportTarget},
 };
-use kperf_run::{earlier_reports, output::live_progress::LiveView, signals};
 use kperf_text::file::{FileError, FileErrorKind};
 
 use super::{Input, Mode, Resolver, RunRequest, Warning, input_file::relative_path};
@@ -20,7 +21,8 @@ use super::{Input, Mode, Resolver, RunRequest, Warning, input_file::relative_pat
 /// exit code that takes precedence.
 pub(super) fn run(
     mut runs: Vec<(String, RunRequest)>,
-    loader: &PluginLoader,
+    invocation: &Invocation,
+    mut loading: Option<InputLoading>,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let mut worst = Exit::Success;
@@ -28,13 +30,17 @@ pub(super) fn run(
     if has_siblings {
         number_outputs(&mut runs);
         let empty_logs = remove_empty_logs(&mut runs);
-        track_outputs(&empty_logs)?;
-        track_outputs(&runs)?;
-        signals::allow_exit();
+        // A run that is skipped must not keep the report of an earlier command.
+        let outputs = [outputs_of(&empty_logs)?, outputs_of(&runs)?].concat();
+        let tracked = earlier_reports::track(invocation, &outputs);
+        drop(loading.take());
         // The files of later runs must not count as files of the first run.
-        let (checked, _) = loader.opened_files().isolate(|| check_all(&runs[1..]));
+        let (checked, _) = invocation
+            .plugins
+            .opened_files()
+            .isolate(|| check_all(&runs[1..]));
         checked?;
-        earlier_reports::replace();
+        tracked.replace();
         if runs
             .iter()
             .filter(|(_, request)| is_audit_log(request))
@@ -47,8 +53,8 @@ pub(super) fn run(
     let names: Vec<String> = runs.iter().map(|(name, _)| name.clone()).collect();
     for (number, (name, request)) in (1..).zip(runs) {
         live.print_message(&format!("{name}:"));
-        let result = super::run(&request, live.detached());
-        let is_interrupted = shutdown::is_requested() && has_siblings;
+        let result = super::run(&request, loading.take(), live.detached());
+        let is_interrupted = invocation.shutdown.is_requested() && has_siblings;
         if is_interrupted || !matches!(result, Ok(Exit::Success | Exit::NotPassed | Exit::Output)) {
             if let skipped @ [_, ..] = &names[number..] {
                 live.warn(format_args!(
@@ -131,22 +137,23 @@ fn is_audit_log(request: &RunRequest) -> bool {
     matches!(detect_input(request), Ok(Some(FileKind::Workload(file_type))) if file_type.plugin == shorthands::TOP)
 }
 
-/// A run that is skipped must not keep the report of an earlier command.
-fn track_outputs(runs: &[(String, RunRequest)]) -> Result<(), ExitError> {
+/// Returns the outputs of the runs that will be executed.
+fn outputs_of(runs: &[(String, RunRequest)]) -> Result<Vec<ExportTarget>, ExitError> {
+    let mut all_outputs = Vec::new();
     for (_, request) in runs.iter().filter(|(_, run)| run.mode == Mode::Execute) {
         match detect_input(request).and_then(|kind| split(request, kind.as_ref())) {
             Ok(Some(mut suite)) if suite.len() > 1 => {
                 number_outputs(&mut suite);
-                track_outputs(&suite)?;
+                all_outputs.extend(outputs_of(&suite)?);
             }
             _ => {
                 let outputs = request.outputs.prepare(&mut request.new_plugins()?)?;
                 request.protect_inputs(&outputs)?;
-                earlier_reports::track(&outputs);
+                all_outputs.extend(outputs);
             }
         }
     }
-    Ok(())
+    Ok(all_outputs)
 }
 
 /// Splits a request into one run per file or per test of a suite. Returns `None` for a single run.

@@ -18,7 +18,7 @@ use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 use kperf_run::{
-    earlier_reports,
+    earlier_reports::{self, InputLoading},
     job::Job,
     output::{
         live_progress::LiveView,
@@ -26,7 +26,6 @@ use kperf_run::{
         url_redaction::redact_urls,
     },
     setup::Setup,
-    signals,
 };
 use kperf_workloads::{
     load::{object_hints, required_grants},
@@ -62,10 +61,9 @@ impl GroupRequest {
     ) -> Result<Exit, ExitError> {
         let writes_outputs =
             launcher.mode == Mode::Execute && launcher.supervision != Supervision::Detached;
-        if writes_outputs && !self.outputs.outputs.is_empty() {
-            signals::defer_exit();
-            self.track_selection(uris);
-        }
+        let invocation = &self.run.invocation;
+        let loading =
+            (writes_outputs && !self.outputs.outputs.is_empty()).then(|| self.begin_loading(uris));
         self.check_destinations(uris.len())?;
         let overrides = self.run.parameters.to_overrides().or_exit(Exit::Usage)?;
         let is_local = matches!(launcher.site, Site::Local(_));
@@ -74,7 +72,9 @@ impl GroupRequest {
         // The driver contacts the cluster for the pods. `connect` rejects `--sim`, also in a dry run.
         let needs_cluster = (!is_local && self.run.selects_simulator())
             || uris.iter().any(|(uri, _)| is_untrusted(uri));
-        let connection = needs_cluster.then(|| connect(&target)).transpose()?;
+        let connection = needs_cluster
+            .then(|| connect(&target, invocation))
+            .transpose()?;
         let (runtime, cluster) = match connection {
             Some(connection) => (connection.runtime, Some(connection.cluster)),
             None => (BlockingRuntime::new().or_exit(Exit::Failure)?, None),
@@ -133,10 +133,13 @@ impl GroupRequest {
             inputs.push((uri, name, file, job));
         }
         if writes_outputs {
-            earlier_reports::track(inputs.iter().flat_map(|(_, _, _, job)| &job.outputs));
+            earlier_reports::track(
+                invocation,
+                inputs.iter().flat_map(|(_, _, _, job)| &job.outputs),
+            );
         }
-        signals::allow_exit();
-        let launch_id = launcher.launch_id(&target);
+        drop(loading);
+        let launch_id = launcher.launch_id(&target, invocation);
         let mut groups = Vec::with_capacity(inputs.len());
         for (uri, name, file, mut job) in inputs {
             let options = GroupOptions {
@@ -178,7 +181,8 @@ impl GroupRequest {
         names: &[String],
         live: &LiveView,
     ) -> Result<Exit, ExitError> {
-        let connection = connect(&self.run.target()?)?;
+        let invocation = &self.run.invocation;
+        let connection = connect(&self.run.target()?, invocation)?;
         let groups = find_groups(&connection, namespace, names)?;
         if groups.is_empty() {
             bail_usage!(
@@ -196,9 +200,8 @@ impl GroupRequest {
             jobs.push((group, job));
         }
         // Until the groups are found, an earlier file may be the only copy of their results.
-        earlier_reports::track(jobs.iter().flat_map(|(_, job)| &job.outputs));
-        earlier_reports::replace();
-        report_results(&connection.resolved, jobs, live)
+        earlier_reports::track(invocation, jobs.iter().flat_map(|(_, job)| &job.outputs)).replace();
+        report_results(&connection.resolved, jobs, invocation, live)
     }
 
     fn job(
@@ -220,11 +223,13 @@ impl GroupRequest {
     }
 
     /// Tracks the outputs that do not depend on the name of a group, which only the input has.
-    fn track_selection(&self, uris: &[(SpecUri, String)]) {
+    fn begin_loading(&self, uris: &[(SpecUri, String)]) -> InputLoading {
+        let loading = InputLoading::begin(&self.run.invocation);
         let mut selection = self.outputs.clone();
         selection.outputs.retain(|text| !text.contains("{group}"));
-        earlier_reports::set_labels(&self.run.labels);
-        earlier_reports::track_selection(&selection, self.protected_files(uris));
+        loading.set_labels(&self.run.labels);
+        loading.track_selection(&selection, self.protected_files(uris));
+        loading
     }
 
     fn protected_files(&self, uris: &[(SpecUri, String)]) -> Vec<PathBuf> {

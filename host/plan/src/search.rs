@@ -368,7 +368,12 @@ impl Resolver<'_> {
         }
         self.report_all(object_hints::warnings(&phases, true));
         if request.mode == Mode::Execute {
-            kind_discovery::check(&phases, &job.target, job.setup.defined_kinds())?;
+            kind_discovery::check(
+                &phases,
+                &job.target,
+                job.setup.defined_kinds(),
+                &job.invocation,
+            )?;
         }
         profile.set_flags(request.load.spec.clone());
         job.settings = profile.common.settings.clone();

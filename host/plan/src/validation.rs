@@ -43,7 +43,7 @@ pub fn validate(
         FileKind::RunnerGroup => resolver.validate_runner_group(file),
         FileKind::Rules => resolver.validate_queries(file),
         FileKind::Suite { tests, .. } => {
-            check("suite", super::run(request, dry_run_view)?)?;
+            check("suite", super::run(request, None, dry_run_view)?)?;
             Ok(format!(
                 "a suite of {}",
                 kperf_text::count(tests.len(), "test")

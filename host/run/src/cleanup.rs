@@ -13,7 +13,10 @@ use kperf_report::Finding;
 use kperf_results::names::code;
 use tokio::{sync::watch, time::Instant};
 
-use super::{Run, workload::ActiveRun};
+use super::{
+    Run,
+    workload::{ActiveRun, RunState},
+};
 use crate::output::live_progress::LiveView;
 
 /// Most cleanups end before their progress is first shown.
@@ -91,11 +94,12 @@ pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
         run, measurement, ..
     } = active;
     let guard = active.cleanup_guard.take();
-    let is_interrupted = matches!(&active.measured, Err(error) if error.exit == Exit::Interrupted);
-    let report = match &mut active.measured {
-        Ok(Some(measured)) => Some(&mut measured.report),
-        _ => None,
-    };
+    let is_interrupted =
+        matches!(&active.state, RunState::Failed(error) if error.exit == Exit::Interrupted);
+    let report = active
+        .state
+        .measured_mut()
+        .map(|measured| &mut measured.report);
     if let (Some(_), Some(report)) = (&guard, &report) {
         // The cleanup may take minutes.
         run.checkpoint(report, "the cleanup");

@@ -1,19 +1,31 @@
 //! The `kperf-host cleanup` commands that a run prints.
 
-use std::fmt;
+use std::{fmt, sync::Arc};
 
 use kperf_cluster::access::{
     cleanup_scope::CleanupScope,
     ledger::{Creations, WHOLE_CLUSTER},
     shared_ledger::SharedLedger,
 };
+use parking_lot::Mutex;
 
-use super::{Run, job::Job, signals, target::TargetChoice};
+use super::{Run, exit_hooks::ExitHook, job::Job, target::TargetChoice};
 
 /// The value of `cleanup --if-permitted` for cluster-scoped objects. No namespace can have this name.
 pub const CLUSTER_SCOPE_VALUE: &str = "_cluster";
 
+/// The command that deletes the objects of a run, as of the last change of its ledger.
+pub(super) type LatestCommand = Arc<Mutex<String>>;
+
 impl Run {
+    /// While the hook exists, a signal that ends the process prints the cleanup command.
+    pub(super) fn report_leftovers_on_exit(&self) -> ExitHook {
+        let command = Arc::clone(&self.latest_cleanup_command);
+        *command.lock() = self.cleanup_command();
+        let hooks = &self.job.invocation.exit_hooks;
+        hooks.report_leftovers(&self.id, move || command.lock().clone())
+    }
+
     /// Formats the command that deletes all objects that the run may have requested so far.
     pub(super) fn cleanup_command(&self) -> String {
         let scope = CleanupScope::of_run(&self.ledger.snapshot());
@@ -47,12 +59,12 @@ impl Run {
 
 /// Creates the ledger of a run. Each change reaches whatever cleans up if the run cannot: the command that a forced exit
 /// prints, and the journal of an experiment.
-pub(super) fn new_ledger(run_id: &str, job: &Job) -> SharedLedger {
+pub(super) fn new_ledger(run_id: &str, job: &Job, latest_command: LatestCommand) -> SharedLedger {
     let (run_id, target) = (run_id.to_owned(), job.target.clone());
     let (supervisor, may_be_tenant) = (job.supervisor.clone(), may_be_tenant(job));
     let ledger = SharedLedger::new(Box::new(move |scope| {
         let command = scope_command(&run_id, scope.clone(), Some(&target), may_be_tenant);
-        signals::set_cleanup_command(&run_id, &command);
+        *latest_command.lock() = command;
         if let Some(supervisor) = &supervisor {
             supervisor.on_cleanup_scope(scope);
         }

@@ -5,7 +5,7 @@ use kperf_formats::report_names::FindingCode;
 use kperf_monitoring::server_metrics::prometheus::QueryThresholds;
 use kperf_process::{
     exit_code::{Exit, ExitError},
-    shutdown,
+    shutdown::Shutdown,
     terminal::summary::Summary,
 };
 use kperf_report::{Answer, ConditionKind, Metric, Outcome, Report};
@@ -16,8 +16,10 @@ use kperf_results::{
 };
 
 use super::{
-    Measured, Run, evaluate_thresholds, job::RunOutcome, server_warnings, signals,
-    workload::ActiveRun,
+    Invocation, Measured, Run, evaluate_thresholds,
+    job::RunOutcome,
+    server_warnings,
+    workload::{ActiveRun, RunState},
 };
 use crate::output::{live_progress::LiveView, run_exporters::Exporters};
 
@@ -46,17 +48,17 @@ pub(super) fn conclude_runs(
         if active.has_leftovers {
             exit = exit.combine(Exit::Leftovers);
         }
-        match active.measured {
-            Ok(Some(measured)) => {
+        match active.state {
+            RunState::Measured(measured) => {
                 if has_several {
                     live.print_message(&format!("--- {title}"));
                 }
                 drop(active.measurement);
-                finished = active.run.finish(measured, active.has_leftovers, live);
+                finished = active.run.finish(*measured, active.has_leftovers, live);
                 exit = exit.combine(finished.exit);
             }
-            Ok(None) => {}
-            Err(error) => {
+            RunState::InProgress | RunState::Detached => {}
+            RunState::Failed(error) => {
                 exit = exit.combine(error.exit);
                 errors.push((title, error));
             }
@@ -76,8 +78,9 @@ pub(super) fn to_provisional(
     mut report: Report,
     thresholds: &[ThresholdSpec],
     pending: &str,
+    invocation: &Invocation,
 ) -> Report {
-    server_warnings::copy_to(&mut report);
+    server_warnings::copy_to(&mut report, invocation);
     evaluate_thresholds(&mut report, thresholds, QueryThresholds::default());
     let inputs = ConclusionInputs {
         missing: Some(format!(
@@ -95,8 +98,9 @@ impl Run {
         let writer = self.exporters.checkpoint_writer();
         let (saved, thresholds) = (report.clone(), self.job.thresholds.clone());
         let (last_writer, on_stderr) = (writer.clone(), self.job.summary_on_stderr);
+        let invocation = self.job.invocation.clone();
         let conclude_now = move || {
-            let mut report = to_provisional(saved, &thresholds, pending);
+            let mut report = to_provisional(saved, &thresholds, pending, &invocation);
             let message = format!("a third signal ended the run without waiting for {pending}");
             report.answer = Answer::new(Outcome::Interrupted, message);
             let summary = Summary::from_report(&report, on_stderr);
@@ -104,14 +108,15 @@ impl Run {
                 writer.write(report);
             }
             // The exit code is that of the signal, even if the summary cannot be written.
-            let _ = summary.print();
+            let _ = invocation.summaries.print(summary);
         };
-        signals::set_forced_conclusion(&self.id, Box::new(conclude_now));
+        self.forced_conclusion.replace(conclude_now);
         if let Some(writer) = writer {
             writer.write(to_provisional(
                 report.clone(),
                 &self.job.thresholds,
                 pending,
+                &self.job.invocation,
             ));
         }
     }
@@ -119,6 +124,7 @@ impl Run {
     /// Queries Prometheus, evaluates the thresholds and exports the report. This follows the cleanup, which gives Prometheus
     /// time to scrape the end of the run.
     fn finish(self, measured: Measured, has_leftovers: bool, live: &LiveView) -> FinishedRun {
+        let invocation = &self.job.invocation;
         let mut report = measured.report;
         let inputs = &ConclusionInputs {
             missing: measured.missing,
@@ -131,11 +137,11 @@ impl Run {
             self.checkpoint(&report, "the Prometheus queries");
         }
         let query_results = self.job.prometheus.map_or_else(Default::default, |source| {
-            source.query_run(start, end, shutdown::signal(), |text| {
+            source.query_run(start, end, &invocation.shutdown, |text| {
                 live.print_message(text)
             })
         });
-        signals::discard_forced_conclusion(&self.id);
+        drop(self.forced_conclusion);
         let query_thresholds = query_results.add_to_report(&mut report);
         evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
         threshold::add_implicit_results(&mut report, self.job.failure_limit);
@@ -143,10 +149,13 @@ impl Run {
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
         let (exit, report) = if self.job.returns_report {
-            (conclude(&mut report, inputs), Some(report))
+            (
+                conclude(&mut report, inputs, &invocation.shutdown),
+                Some(report),
+            )
         } else if let Some(supervisor) = &self.job.supervisor {
-            server_warnings::move_to(&mut report);
-            let exit = conclude(&mut report, inputs);
+            server_warnings::move_to(&mut report, invocation);
+            let exit = conclude(&mut report, inputs, &invocation.shutdown);
             for warning in self
                 .job
                 .measured
@@ -165,8 +174,8 @@ impl Run {
                 }
             }
             let message = report.answer.message.clone();
-            let is_interrupted =
-                shutdown::is_requested() && (exit == Exit::Interrupted || !report.is_completed());
+            let is_interrupted = invocation.shutdown.is_requested()
+                && (exit == Exit::Interrupted || !report.is_completed());
             let export_result = self.exporters.finish(report);
             let is_exported = export_result.print_failures();
             supervisor.on_finish(RunOutcome {
@@ -179,13 +188,13 @@ impl Run {
             });
             (exit, None)
         } else if measured.is_dry_run {
-            let exit = conclude_dry_run(&mut report, inputs);
+            let exit = conclude_dry_run(&mut report, inputs, invocation);
             (
-                print_and_export(report, exit, self.exporters, on_stderr),
+                print_and_export(report, exit, self.exporters, on_stderr, invocation),
                 None,
             )
         } else {
-            let exit = conclude_and_export(report, inputs, self.exporters, on_stderr);
+            let exit = conclude_and_export(report, inputs, self.exporters, on_stderr, invocation);
             (exit, None)
         };
         FinishedRun {
@@ -202,11 +211,11 @@ impl Run {
 ///
 /// A signal interrupts the run even if it arrives after the measurement, for example during the cleanup. Leftover
 /// objects then keep their exit code, on which scripts run `cleanup`.
-pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
+pub fn conclude(report: &mut Report, inputs: &ConclusionInputs, shutdown: &Shutdown) -> Exit {
     overall_result::conclude(report, inputs);
     let exit = Exit::from_report(report);
     let has_timed_out = report.facts.has(ConditionKind::TimedOut);
-    let is_late_signal = shutdown::is_requested() && (report.is_completed() || has_timed_out);
+    let is_late_signal = shutdown.is_requested() && (report.is_completed() || has_timed_out);
     if is_late_signal && matches!(exit, Exit::Success | Exit::NotPassed) {
         let message = match has_timed_out {
             true => "the run was interrupted after its timeout",
@@ -219,9 +228,13 @@ pub fn conclude(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
 }
 
 /// A successful dry run exits with 0, but no reader of its report may take it for a run that has passed.
-fn conclude_dry_run(report: &mut Report, inputs: &ConclusionInputs) -> Exit {
-    server_warnings::move_to(report);
-    let exit = conclude(report, inputs);
+fn conclude_dry_run(
+    report: &mut Report,
+    inputs: &ConclusionInputs,
+    invocation: &Invocation,
+) -> Exit {
+    server_warnings::move_to(report, invocation);
+    let exit = conclude(report, inputs, &invocation.shutdown);
     if exit == Exit::Success {
         let message = "this is a dry run, so nothing was measured";
         report.answer = Answer::new(Outcome::Incomplete, message.to_owned());
@@ -237,24 +250,36 @@ pub fn conclude_and_export(
     inputs: &ConclusionInputs,
     exporters: Exporters,
     on_stderr: bool,
+    invocation: &Invocation,
 ) -> Exit {
-    server_warnings::move_to(&mut report);
-    let exit = conclude(&mut report, inputs);
-    print_and_export(report, exit, exporters, on_stderr)
+    server_warnings::move_to(&mut report, invocation);
+    let exit = conclude(&mut report, inputs, &invocation.shutdown);
+    print_and_export(report, exit, exporters, on_stderr, invocation)
 }
 
 /// Prints the summary and passes the report to the exporters. `exit` is the exit code of the report's result.
 #[must_use]
-pub fn print_and_export(report: Report, exit: Exit, exporters: Exporters, on_stderr: bool) -> Exit {
+pub fn print_and_export(
+    report: Report,
+    exit: Exit,
+    exporters: Exporters,
+    on_stderr: bool,
+    invocation: &Invocation,
+) -> Exit {
     let summary = Summary::from_report(&report, on_stderr);
-    exit.with_outputs(export(report, summary, exporters))
+    exit.with_outputs(export(report, summary, exporters, invocation))
 }
 
 /// Passes the report to the exporters, and prints the summary and the written files. Returns whether both succeeded.
 #[must_use]
-pub fn export(report: Report, summary: Summary, exporters: Exporters) -> bool {
+pub fn export(
+    report: Report,
+    summary: Summary,
+    exporters: Exporters,
+    invocation: &Invocation,
+) -> bool {
     let export_result = exporters.finish(report);
-    let is_printed = summary.print();
+    let is_printed = invocation.summaries.print(summary);
     export_result.print_written_paths();
     export_result.print_failures() && is_printed
 }

@@ -9,7 +9,7 @@ use kperf_engine::StopSignal;
 use kperf_process::exit_code::{Exit, ExitError};
 
 use super::{
-    FinishedRun, Preflight, Run, Workload, cleanup, conclusion,
+    FinishedRun, Invocation, Preflight, Run, Workload, cleanup, conclusion,
     consent::{Consent, ForeignChanges},
     earlier_reports,
     job::{Job, Mode},
@@ -29,23 +29,30 @@ pub fn run<W: Preflight + Workload>(
     let Some((first, _)) = plans.first() else {
         return Ok(FinishedRun::default());
     };
-    let choice = first.target.clone();
+    let (choice, invocation) = (first.target.clone(), &first.invocation.clone());
     if mode != Mode::Execute {
         return preview::dry_run(plans, &live);
     }
     // An experiment stores no report for a run without results.
-    earlier_reports::track(plans.iter().flat_map(|(job, _)| {
-        let outputs = job.outputs.iter();
-        outputs.filter(move |output| job.supervisor.is_none() || output.version().is_some())
-    }));
-    let stop = signals::new_stop();
-    let _early_exit = EarlyExit::allow();
-    let target = check(&mut plans, &choice, &stop, &live);
+    let tracked = earlier_reports::track(
+        invocation,
+        plans.iter().flat_map(|(job, _)| {
+            let outputs = job.outputs.iter();
+            outputs.filter(move |output| job.supervisor.is_none() || output.version().is_some())
+        }),
+    );
+    let stop = signals::new_stop(invocation);
+    // An experiment has work to do after an interrupted run.
+    let _early_exit = first
+        .supervisor
+        .is_none()
+        .then(|| EarlyExit::allow(invocation));
+    let target = check(&mut plans, &choice, &stop, invocation, &live);
     // Invalid input and a lack of consent leave the files of an earlier run unchanged.
     if matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
-        earlier_reports::keep();
+        tracked.keep();
     } else {
-        earlier_reports::replace();
+        tracked.replace();
     }
     execute(plans, &target?, live)
 }
@@ -55,9 +62,10 @@ fn check<W: Preflight>(
     plans: &mut [(Job, W)],
     choice: &TargetChoice,
     stop: &StopSignal,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<RunTarget, ExitError> {
-    let target = target::resolve(choice)?;
+    let target = target::resolve(choice, invocation)?;
     for (job, workload) in plans.iter_mut() {
         workload.check(job, &target)?;
         preview::control_plane::locate(&mut job.observe, &target, stop)?;

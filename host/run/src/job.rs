@@ -23,7 +23,7 @@ use super::{
     consent::Consent,
     run_id,
     setup::Setup,
-    target::{RunTarget, TargetChoice},
+    target::{self, RunTarget, TargetChoice},
 };
 use crate::output::run_exporters::ExportTarget;
 
@@ -162,6 +162,11 @@ impl Job {
             stop: StopSignal::new(),
             classes: Arc::default(),
         }
+    }
+
+    /// Resolves the target. Each call starts a new simulator.
+    pub fn resolve_target(&self) -> Result<RunTarget, ExitError> {
+        target::resolve(&self.target, &self.invocation)
     }
 
     /// Makes the run measure the results that such thresholds would need.

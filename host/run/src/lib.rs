@@ -11,6 +11,7 @@ mod conclusion;
 pub mod consent;
 pub mod driver;
 pub mod earlier_reports;
+pub mod exit_hooks;
 mod input_warnings;
 mod interim_summary;
 mod invocation;

@@ -4,56 +4,78 @@ use kperf_monitoring::{
     diagnosis::Load,
     server_metrics::{self, ClientRequests, Observations, Observer, request_labels::SeriesClasses},
 };
-use kperf_process::{
-    exit_code::{Exit, ExitError},
-    shutdown,
-};
+use kperf_process::exit_code::{Exit, ExitError};
 use kperf_report::{ConditionKind, EndState, Finding, Report};
 use kperf_results::{estimate::idle_time_note, names::code, report_builder::MeasuredPhase};
 use run_result::rates::measured;
 
-use super::{Run, StopReason, signals, workload::ActiveRun};
+use super::{
+    Run, StopReason,
+    workload::{ActiveRun, RunState},
+};
 use crate::output::{live_progress::LiveView, run_exporters};
 
 /// Stores a report, or the reason why there is none, in each run. Returns an error if no run has started to measure.
 pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result<(), ExitError> {
+    let Some(invocation) = runs.first().map(|active| active.run.job.invocation.clone()) else {
+        return Ok(());
+    };
     for active in runs.iter_mut() {
         active.measurement.prepare(&active.run, live)?;
     }
     let observer = start_observer(runs);
-    signals::disable_early_exit();
+    invocation.signals.disable_early_exit();
     for active in runs.iter_mut() {
-        active.measured = active.measurement.start(&active.run).map(|()| None);
+        if let Err(error) = active.measurement.start(&active.run) {
+            active.state = RunState::Failed(error);
+        }
     }
-    for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
-        let ended = active.measurement.measure(&mut active.run, live);
+    for active in in_progress(runs) {
+        if let Err(error) = active.measurement.measure(&mut active.run, live) {
+            active.state = RunState::Failed(error);
+        }
         active.run.period.close();
-        active.measured = ended.map(|()| None);
     }
     // A timeout or an abort applies only to the workload, so only a signal shortens the last scrape. The scrape precedes
     // the requests that fetch reports or clean up.
-    let observations = observer.map(|observer| observer.finish(shutdown::signal()));
-    for active in runs.iter_mut().filter(|active| active.measured.is_ok()) {
-        active.measured = active.measurement.report(&mut active.run, live);
+    let observations = observer.map(|observer| observer.finish(invocation.shutdown.signal()));
+    for active in in_progress(runs) {
+        active.state = match active.measurement.report(&mut active.run, live) {
+            Ok(Some(measured)) => RunState::Measured(Box::new(measured)),
+            Ok(None) => RunState::Detached,
+            Err(error) => RunState::Failed(error),
+        };
     }
     add_server_metrics(observations.as_ref(), runs);
     for active in runs {
-        let (run, Ok(Some(measured))) = (&active.run, &mut active.measured) else {
-            continue;
-        };
-        run.job.input_warnings.add_to(&mut measured.report);
-        record_timeout(run, &mut measured.report);
-        run.add_observation(&mut measured.report);
-        let note = idle_time_note(&measured.report);
-        measured.report.findings.extend(note);
-        if let Err(error) = active.measurement.store(measured, run) {
-            live.warn(format_args!("{error:#}"));
-        }
-        if measured.exit == Exit::Output {
-            live.print_message(&run_exporters::save_fallback_report(&measured.report));
-        }
+        complete_report(active, live);
     }
     Ok(())
+}
+
+fn in_progress<'r, 'a>(
+    runs: &'r mut [ActiveRun<'a>],
+) -> impl Iterator<Item = &'r mut ActiveRun<'a>> {
+    runs.iter_mut()
+        .filter(|active| matches!(active.state, RunState::InProgress))
+}
+
+/// Adds the findings and the metrics that do not depend on the workload, and passes the report back to the workload.
+fn complete_report(active: &mut ActiveRun<'_>, live: &LiveView) {
+    let (run, Some(measured)) = (&active.run, active.state.measured_mut()) else {
+        return;
+    };
+    run.job.input_warnings.add_to(&mut measured.report);
+    record_timeout(run, &mut measured.report);
+    run.add_observation(&mut measured.report);
+    let note = idle_time_note(&measured.report);
+    measured.report.findings.extend(note);
+    if let Err(error) = active.measurement.store(measured, run) {
+        live.warn(format_args!("{error:#}"));
+    }
+    if measured.exit == Exit::Output {
+        live.print_message(&run_exporters::save_fallback_report(&measured.report));
+    }
 }
 
 /// Starts one observer of the API servers for all runs, and waits for its first scrape.
@@ -68,6 +90,7 @@ fn start_observer(runs: &[ActiveRun<'_>]) -> Option<Observer> {
         first.has_own_simulator(),
         first.job.server,
         &thresholds,
+        &first.job.invocation.shutdown,
     )?;
     observer.wait_until_ready();
     for active in runs {
@@ -81,7 +104,7 @@ fn add_server_metrics(observations: Option<&Observations>, runs: &mut [ActiveRun
     let has_several = runs.len() > 1;
     let (mut results, classes) = (Vec::new(), SeriesClasses::default());
     for active in runs {
-        if let Ok(Some(measured)) = &mut active.measured {
+        if let Some(measured) = active.state.measured_mut() {
             classes.import(active.run.classes.export());
             results.push(measured);
         }

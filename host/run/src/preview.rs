@@ -26,7 +26,6 @@ use kperf_pods::runner_group;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
-    shutdown,
     terminal::{print_message, warn},
 };
 
@@ -34,7 +33,7 @@ use super::{
     FinishedRun, Preflight,
     job::Job,
     setup::{EXISTING_OBJECT_HINT, Setup},
-    target::{self, RunTarget, TargetChoice},
+    target::{RunTarget, TargetChoice},
 };
 use crate::output::{live_progress::LiveView, run_exporters::check_outputs};
 
@@ -89,7 +88,7 @@ impl Plan {
         runner_group::add_intents(&mut self.intents, namespace, grants, accepts_commands);
         let path = format!("/api/v1/namespaces/{namespace}");
         if let Some(cluster) = &self.cluster
-            && inspect(cluster, shutdown::signal(), async |inspector| {
+            && inspect(cluster, cluster.shutdown.signal(), async |inspector| {
                 inspector.is_missing(&path).await
             })?
         {
@@ -115,7 +114,7 @@ pub(super) fn dry_run<W: Preflight>(
             continue;
         };
         let reused = plan.cluster.as_ref().map(|cluster| {
-            inspect(cluster, shutdown::signal(), async |inspector| {
+            inspect(cluster, cluster.shutdown.signal(), async |inspector| {
                 plan.setup.find_reused_objects(inspector).await
             })
         });
@@ -146,7 +145,7 @@ pub(super) fn dry_run<W: Preflight>(
 
 /// Fails with the exit code of the real run if the server would deny the set-up.
 fn check_setup_permissions(cluster: &RunTarget, required: &Intents) -> Result<(), ExitError> {
-    let missing = inspect(cluster, shutdown::signal(), async |inspector| {
+    let missing = inspect(cluster, cluster.shutdown.signal(), async |inspector| {
         inspector.missing_permissions(required).await
     })?;
     let missing = missing.or_exit(Exit::Target)?;
@@ -172,11 +171,11 @@ fn describe_cleanup(job: &Job) -> &'static str {
 
 /// Returns the cluster that a dry run queries, or `None` for the simulator and if the user has no current context.
 /// A target that cannot be used is an error, as in a real run.
-pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, ExitError> {
-    let TargetChoice::Cluster(cluster) = choice else {
+pub fn dry_run_cluster(job: &Job) -> Result<Option<RunTarget>, ExitError> {
+    let TargetChoice::Cluster(cluster) = &job.target else {
         return Ok(None);
     };
-    match resolve_and_probe(choice) {
+    match resolve_and_probe(job) {
         Err(error) if cluster.is_implicit && is_missing_target(&error) => Ok(None),
         result => result.map(Some),
     }
@@ -189,8 +188,8 @@ fn is_missing_target(error: &ExitError) -> bool {
     )
 }
 
-fn resolve_and_probe(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
-    let target = target::resolve(choice)?;
+fn resolve_and_probe(job: &Job) -> Result<RunTarget, ExitError> {
+    let target = job.resolve_target()?;
     for warning in &target.warnings {
         warn(warning);
     }
@@ -238,7 +237,7 @@ impl Preview {
             components,
             ..
         } = plan;
-        let stop = shutdown::signal();
+        let stop = target.shutdown.signal();
         let objects = inspect(target, stop, async |inspector| {
             inspector.affected_objects(intents).await
         })?;

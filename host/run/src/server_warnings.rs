@@ -2,7 +2,6 @@
 
 use std::{collections::HashSet, mem};
 
-use kperf_cluster::api::server_warnings::pending;
 use kperf_engine::{
     request::redaction::redact_server_text,
     warning_header::{MAX_WARNINGS, Warnings},
@@ -11,13 +10,13 @@ use kperf_process::terminal;
 use kperf_report::{Finding, Report};
 use kperf_results::names::code;
 
-use crate::output::live_progress::LiveView;
+use crate::{Invocation, output::live_progress::LiveView};
 
 const MAX_MESSAGE_BYTES: usize = 1000;
 
 /// Adds the pending warnings to a provisional report.
-pub(super) fn copy_to(report: &mut Report) {
-    let findings = messages(&pending())
+pub(super) fn copy_to(report: &mut Report, invocation: &Invocation) {
+    let findings = messages(&invocation.server_warnings.lock())
         .into_iter()
         .map(|message| Finding::warning(code::TARGET_SERVER_WARNING, message));
     report.findings.extend(findings);
@@ -29,19 +28,19 @@ pub(super) fn copy_to(report: &mut Report) {
     });
 }
 
-pub(super) fn move_to(report: &mut Report) {
-    copy_to(report);
-    *pending() = Warnings::new();
+pub(super) fn move_to(report: &mut Report, invocation: &Invocation) {
+    copy_to(report, invocation);
+    *invocation.server_warnings.lock() = Warnings::new();
 }
 
 /// Prints the warnings so far, such as a deprecated API in the set-up, and keeps them for the report.
-pub(super) fn print_pending(live: &LiveView) {
-    live.warn_all(&messages(&pending()));
+pub(super) fn print_pending(invocation: &Invocation, live: &LiveView) {
+    live.warn_all(&messages(&invocation.server_warnings.lock()));
 }
 
 /// Prints the warnings of a command that ends without a report.
-pub fn print_unreported() {
-    let warnings = mem::take(&mut *pending());
+pub fn print_unreported(invocation: &Invocation) {
+    let warnings = mem::take(&mut *invocation.server_warnings.lock());
     messages(&warnings).into_iter().for_each(terminal::warn);
 }
 

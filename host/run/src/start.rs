@@ -33,8 +33,14 @@ use kperf_results::{
 use kperf_runtime::Plugin;
 
 use super::{
-    LiveThresholds, Observation, Period, Timeout, cleanup_command, consent::Consent,
-    interim_summary::InterimSummary, job::Job, run_id, signals, target::RunTarget,
+    LiveThresholds, Observation, Period, Timeout,
+    cleanup_command::{self, LatestCommand},
+    consent::Consent,
+    exit_hooks::{ExitHook, ExitStep},
+    interim_summary::InterimSummary,
+    job::Job,
+    run_id, signals,
+    target::RunTarget,
 };
 use crate::output::{live_progress::LiveView, run_exporters::Exporters};
 
@@ -59,6 +65,10 @@ pub struct Run {
     pub timeout: Timeout,
     pub ledger: Arc<SharedLedger>,
     pub(super) interim_summary: InterimSummary,
+    /// Follows the ledger, whose lock the signal thread must not wait for.
+    pub(super) latest_cleanup_command: LatestCommand,
+    /// Saves and prints the last checkpoint if the third signal ends the process.
+    pub(super) forced_conclusion: ExitHook,
     /// Records the objects that the run owns. Most loads need neither a session nor a runtime.
     session: OnceCell<Arc<Session>>,
     runtime: OnceCell<BlockingRuntime>,
@@ -67,7 +77,7 @@ pub struct Run {
 impl Run {
     /// Opens the outputs.
     pub fn start(mut job: Job, target: RunTarget, live: &LiveView) -> Result<Self, ExitError> {
-        signals::install(&job.stop);
+        signals::install(&job.stop, &job.invocation);
         if let Some(instant) = job.earliest_start {
             run_id::wait_until(instant);
         }
@@ -87,7 +97,8 @@ impl Run {
         }
         let mut observation = None;
         if !job.observe.is_empty() {
-            let observer = Observer::start(&target.server, &job.observe).or_exit(Exit::Failure)?;
+            let observer = Observer::start(&target.server, &job.observe, &job.invocation.shutdown)
+                .or_exit(Exit::Failure)?;
             observation = Some(Arc::new(Observation::new(observer, &job.outputs, &id)));
             if job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {
                 job.server = ServerMetrics::WithComponents;
@@ -95,7 +106,7 @@ impl Run {
         }
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
-        let exporters = Exporters::start_with_labels(outputs, &id, &job.labels)?;
+        let exporters = Exporters::start_with_labels(outputs, &id, &job.labels, &job.invocation)?;
         job.input_warnings.extend(&exporters.config_warnings);
         let classes = Arc::clone(&job.classes);
         let thresholds = LiveThresholds::new(
@@ -104,11 +115,21 @@ impl Run {
             Arc::clone(&classes),
             &job.stop,
         );
+        let latest_cleanup_command = LatestCommand::default();
         Ok(Self {
             period: Period::new(thresholds.clone(), observation.clone()),
             timeout: Timeout::new(job.timeout),
-            ledger: Arc::new(cleanup_command::new_ledger(&id, &job)),
+            ledger: Arc::new(cleanup_command::new_ledger(
+                &id,
+                &job,
+                Arc::clone(&latest_cleanup_command),
+            )),
             interim_summary: InterimSummary::default(),
+            latest_cleanup_command,
+            forced_conclusion: job
+                .invocation
+                .exit_hooks
+                .register(ExitStep::SaveResults, || ()),
             exporters,
             id,
             seed,

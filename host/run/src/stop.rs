@@ -9,7 +9,6 @@ use std::{
 };
 
 use kperf_engine::StopSignal;
-use kperf_process::shutdown;
 
 use super::Run;
 
@@ -33,7 +32,8 @@ impl Run {
         } else if self.thresholds.has_aborted() {
             Some(StopReason::Threshold)
         } else {
-            shutdown::is_requested().then_some(StopReason::Signal)
+            let shutdown = &self.job.invocation.shutdown;
+            shutdown.is_requested().then_some(StopReason::Signal)
         }
     }
 }

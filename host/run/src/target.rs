@@ -8,13 +8,13 @@ use kperf_engine::config::Target;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
+    shutdown::Shutdown,
     terminal::print_message,
 };
 use kperf_sim::{Sim, SimConfig};
-use parking_lot::Mutex;
 
 pub use super::protected_contexts::FLAG as ALLOW_PROTECTED_FLAG;
-use super::{consent::Consent, protected_contexts};
+use super::{Invocation, consent::Consent, protected_contexts};
 
 /// The target as selected by the user's flags.
 #[derive(Clone, Debug)]
@@ -92,6 +92,8 @@ pub struct RunTarget {
     pub warnings: Vec<String>,
     /// The same target as a `kube` configuration, for programs that need a kubeconfig.
     pub config: kube::Config,
+    /// Ends the waits for this target.
+    pub shutdown: Shutdown,
     /// The simulator stops when the last clone is dropped.
     sim: Option<Arc<Sim>>,
 }
@@ -128,8 +130,12 @@ pub struct ClusterConnection {
 
 impl ClusterConnection {
     /// Resolves the target and creates a client. Sends no requests.
-    pub fn open(choice: &TargetChoice, runtime: BlockingRuntime) -> Result<Self, ExitError> {
-        let resolved = resolve(choice)?;
+    pub fn open(
+        choice: &TargetChoice,
+        runtime: BlockingRuntime,
+        invocation: &Invocation,
+    ) -> Result<Self, ExitError> {
+        let resolved = resolve(choice, invocation)?;
         let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
         Ok(Self {
             cluster,
@@ -168,9 +174,9 @@ pub fn kubeconfig_files(choice: Option<&TargetChoice>) -> Vec<PathBuf> {
 
 /// Reads the kubeconfig and credentials, or starts the simulator. This is the only way to reach a cluster, so every
 /// command rejects a protected context and prints its target before the first request.
-pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
+pub fn resolve(choice: &TargetChoice, invocation: &Invocation) -> Result<RunTarget, ExitError> {
     let (loaded, sim) = match choice {
-        TargetChoice::Cluster(cluster) => (load_and_announce(cluster)?, None),
+        TargetChoice::Cluster(cluster) => (load_and_announce(cluster, invocation)?, None),
         TargetChoice::Sim(config) => {
             let (loaded, sim) = start_simulator(config).or_exit(Exit::Target)?;
             (loaded, Some(Arc::new(sim)))
@@ -179,6 +185,7 @@ pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
     let is_simulator = sim.is_some() || loaded.context() == Some(SIMULATOR_CONTEXT);
     let runtime = BlockingRuntime::new().or_exit(Exit::Target)?;
     let mut resolved = runtime.block_on(loaded.resolve()).or_exit(Exit::Target)?;
+    resolved.target.warnings = invocation.server_warnings.clone();
     if sim.is_some() {
         resolved.description = "the simulator in this process".to_owned();
         resolved.warnings.clear();
@@ -189,27 +196,21 @@ pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, ExitError> {
         description: resolved.description,
         warnings: resolved.warnings,
         config: resolved.config,
+        shutdown: invocation.shutdown.clone(),
         sim,
     })
 }
 
-/// Runs the checks of [`resolve`] and prints the target, for a command whose child processes contact the cluster.
-pub fn announce(choice: &TargetChoice) -> Result<(), ExitError> {
-    match choice {
-        TargetChoice::Cluster(cluster) => load_and_announce(cluster).map(drop),
-        TargetChoice::Sim(_) => Ok(()),
-    }
-}
-
-fn load_and_announce(choice: &ClusterChoice) -> Result<LoadedTarget, ExitError> {
-    /// A command may resolve its target several times.
-    static ANNOUNCED: Mutex<String> = Mutex::new(String::new());
+fn load_and_announce(
+    choice: &ClusterChoice,
+    invocation: &Invocation,
+) -> Result<LoadedTarget, ExitError> {
     let loaded = LoadedTarget::load(&choice.source).or_exit(Exit::Target)?;
     if let Some(context) = loaded.context().filter(|_| !choice.allow_protected) {
         protected_contexts::check(context).or_exit(Exit::Usage)?;
     }
     let summary = loaded.summary();
-    let mut announced = ANNOUNCED.lock();
+    let mut announced = invocation.announced_target.lock();
     if *announced != summary {
         print_message(format_args!("target: {summary}"));
         *announced = summary;

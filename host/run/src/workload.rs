@@ -8,7 +8,7 @@ use kperf_process::exit_code::{Exit, ExitError};
 use kperf_report::Report;
 
 use super::{
-    Run, cleanup::CleanupOutcome, job::Job, preview::DryRun, signals::CleanupGuard,
+    Run, cleanup::CleanupOutcome, exit_hooks::ExitHook, job::Job, preview::DryRun,
     target::RunTarget,
 };
 use crate::output::live_progress::LiveView;
@@ -112,6 +112,32 @@ impl From<Report> for Measured {
     }
 }
 
+/// What the measurement of a run has produced.
+pub(super) enum RunState {
+    /// The run has neither failed nor built its report yet.
+    InProgress,
+    /// The work continues without this process, so there is no report.
+    Detached,
+    /// Nothing was measured.
+    Failed(ExitError),
+    Measured(Box<Measured>),
+}
+
+impl RunState {
+    pub(super) fn measured_mut(&mut self) -> Option<&mut Measured> {
+        match self {
+            Self::Measured(measured) => Some(measured),
+            _ => None,
+        }
+    }
+}
+
+/// Marks a run that may own objects.
+pub(super) struct CleanupGuard {
+    /// `None` for objects that end with this process.
+    pub(super) _leftover_warning: Option<ExitHook>,
+}
+
 /// A run on its way through the stages.
 pub(super) struct ActiveRun<'a> {
     // Dropped first, because it may have tasks on the run's runtime.
@@ -121,7 +147,7 @@ pub(super) struct ActiveRun<'a> {
     pub(super) cleanup_guard: Option<CleanupGuard>,
     /// Whether the set-up has succeeded.
     pub(super) is_set_up: bool,
-    pub(super) measured: Result<Option<Measured>, ExitError>,
+    pub(super) state: RunState,
     pub(super) has_leftovers: bool,
 }
 
@@ -132,7 +158,7 @@ impl<'a> ActiveRun<'a> {
             run,
             cleanup_guard: None,
             is_set_up: false,
-            measured: Ok(None),
+            state: RunState::InProgress,
             has_leftovers: false,
         }
     }

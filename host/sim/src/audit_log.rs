@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::{
     cbor,
     handler::request_verb,
-    name_generation::new_uid,
+    name_generation::Uids,
     protobuf,
     response::ApiResponse,
     response_body::Body,
@@ -55,10 +55,11 @@ impl AuditLog {
         request_body: &[u8],
         started: Instant,
         response: &mut ApiResponse,
+        uids: &Uids,
     ) {
         let elapsed = SignedDuration::try_from(started.elapsed()).unwrap_or_default();
         let received = Timestamp::now() - elapsed;
-        let mut event = new_event(head, request_body, received, response.code.as_u16());
+        let mut event = new_event(head, request_body, received, response.code.as_u16(), uids);
         if let Body::Stream(stream) = &mut response.body {
             self.write(&mut event, "ResponseStarted");
             let log = Arc::clone(self);
@@ -77,12 +78,18 @@ impl AuditLog {
     }
 }
 
-fn new_event(head: &Parts, request_body: &[u8], received: Timestamp, code: u16) -> Value {
+fn new_event(
+    head: &Parts,
+    request_body: &[u8],
+    received: Timestamp,
+    code: u16,
+    uids: &Uids,
+) -> Value {
     let mut event = json!({
         "kind": "Event",
         "apiVersion": "audit.k8s.io/v1",
         "level": "Request",
-        "auditID": new_uid(),
+        "auditID": uids.generate(),
         "verb": head.method.as_str().to_lowercase(),
         "requestURI": head.uri.path_and_query().map_or("/", |uri| uri.as_str()),
         "user": {"username": "kubernetes-admin", "groups": ["system:masters", "system:authenticated"]},

@@ -21,7 +21,7 @@ use crate::{
     faults::{Fault, FaultState, ScriptedRequest},
     gzip::Gzip,
     metrics::{Metrics, RequestLabels},
-    name_generation::new_uid,
+    name_generation::Uids,
     resource_registry::Resource,
     response::{Accept, ApiResponse},
     response_body::{AbortMode, Body},
@@ -73,12 +73,15 @@ pub(crate) async fn handle(
     let path = head.uri.path();
     if let Some(response) = discovery_and_health::health(path, head.uri.query().unwrap_or_default())
     {
-        return into_http_response(response);
+        return into_http_response(response, &shared.store.uids);
     }
     // Identifies the process behind a load balancer. Like the health checks, it is exempt from faults and from the audit log.
     if path == "/metrics/slis" {
         let body = Body::Whole(shared.metrics.render_process().into());
-        return into_http_response(ApiResponse::new(StatusCode::OK, "text/plain", body));
+        return into_http_response(
+            ApiResponse::new(StatusCode::OK, "text/plain", body),
+            &shared.store.uids,
+        );
     }
     connection.record_request(shared.faults.goaway_every());
     let injected = shared.faults.next();
@@ -121,12 +124,18 @@ pub(crate) async fn handle(
         }
     }
     if let Some(log) = &shared.audit_log {
-        log.record(&head, &request_body, started, &mut api_response);
+        log.record(
+            &head,
+            &request_body,
+            started,
+            &mut api_response,
+            &shared.store.uids,
+        );
     }
     shared
         .metrics
         .record_request(labels, api_response.code.as_u16(), started.elapsed());
-    let mut response = into_http_response(api_response);
+    let mut response = into_http_response(api_response, &shared.store.uids);
     let abort_mode = match injected.and_then(|injected| injected.fault) {
         Some(Fault::Reset { mid_body: true }) => AbortMode::Reset(Arc::clone(connection)),
         Some(Fault::Truncate) => AbortMode::Truncate,
@@ -257,13 +266,13 @@ async fn read_body(body: Incoming) -> Result<Bytes, Status> {
     }
 }
 
-fn into_http_response(api_response: ApiResponse) -> Response<Body> {
+fn into_http_response(api_response: ApiResponse, uids: &Uids) -> Response<Body> {
     let length = api_response.body.len();
     let mut response = Response::new(api_response.body);
     *response.status_mut() = api_response.code;
     let headers = response.headers_mut();
     headers.reserve(8);
-    if let Ok(id) = HeaderValue::from_str(&new_uid()) {
+    if let Ok(id) = HeaderValue::from_str(&uids.generate()) {
         headers.insert("audit-id", id);
     }
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::{
     config::Seed, controllers, json_accessors::str_or_empty, kubernetes_version::Version,
-    name_generation::new_uid, object_defaults, store::Store, timestamps::now_rfc3339, verbs,
+    object_defaults, store::Store, timestamps::now_rfc3339, verbs,
 };
 
 /// Free pod slots on each node, in addition to the seeded pods. This is the kubelet's default `maxPods`.
@@ -32,7 +32,7 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
             return;
         };
         let metadata = &mut value["metadata"];
-        metadata["uid"] = json!(new_uid());
+        metadata["uid"] = json!(store.uids.generate());
         metadata["creationTimestamp"] = json!(now);
         if resource.namespaced {
             metadata["namespace"] = json!(namespace);

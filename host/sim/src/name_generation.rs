@@ -30,19 +30,24 @@ pub(crate) fn hash(text: &str, seed: u64) -> u64 {
         .fold(seed, |state, byte| mix(state ^ u64::from(byte)))
 }
 
-/// A version 4 UUID. It is unique within the process, but can be guessed.
-pub(crate) fn new_uid() -> String {
-    static NEXT: AtomicU64 = AtomicU64::new(1);
-    let n = NEXT.fetch_add(1, Ordering::Relaxed);
-    let (a, b) = (mix(n), mix(n ^ 0x5bd1_e995_9e37_79b9));
-    format!(
-        "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
-        a >> 32,
-        (a >> 16) & 0xffff,
-        a & 0xfff,
-        0x8000 | ((b >> 48) & 0x3fff),
-        b & 0xffff_ffff_ffff
-    )
+/// The source of the uids of one server.
+#[derive(Debug, Default)]
+pub(crate) struct Uids(AtomicU64);
+
+impl Uids {
+    /// A version 4 UUID. It is unique within the server, but can be guessed.
+    pub(crate) fn generate(&self) -> String {
+        let n = self.0.fetch_add(1, Ordering::Relaxed) + 1;
+        let (a, b) = (mix(n), mix(n ^ 0x5bd1_e995_9e37_79b9));
+        format!(
+            "{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}",
+            a >> 32,
+            (a >> 16) & 0xffff,
+            a & 0xfff,
+            0x8000 | ((b >> 48) & 0x3fff),
+            b & 0xffff_ffff_ffff
+        )
+    }
 }
 
 #[cfg(test)]
@@ -51,7 +56,8 @@ mod tests {
 
     #[test]
     fn uids_are_unique_v4_uuids() {
-        let (a, b) = (new_uid(), new_uid());
+        let uids = Uids::default();
+        let (a, b) = (uids.generate(), uids.generate());
         assert_ne!(a, b);
         assert_eq!(a.len(), 36);
         assert_eq!(&a[14..15], "4");

@@ -4,10 +4,9 @@ use base64::Engine as _;
 use serde_json::{Value, json};
 
 use crate::{
-    faults::mix,
     go_types::LINE_BREAKS,
     json_accessors::{array_items, ensure_object, object_entries, str_or_empty},
-    name_generation::new_uid,
+    name_generation::hash,
     resource_registry::Resource,
     timestamps::now_rfc3339,
 };
@@ -160,6 +159,7 @@ fn items_mut<'a>(value: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mu
 }
 
 fn default_service(value: &mut Value) {
+    let uid = value["metadata"]["uid"].to_string();
     let spec = &mut value["spec"];
     fill(
         spec,
@@ -170,7 +170,7 @@ fn default_service(value: &mut Value) {
         fill(port, json!({"protocol": "TCP", "targetPort": target}));
     }
     if spec["type"] != "ExternalName" && spec.get("clusterIP").is_none() {
-        spec["clusterIP"] = json!(random_cluster_ip());
+        spec["clusterIP"] = json!(cluster_ip(&uid));
     }
     if let Some(ip) = spec.get("clusterIP").cloned() {
         fill(
@@ -181,12 +181,9 @@ fn default_service(value: &mut Value) {
     fill(&mut value["status"], json!({"loadBalancer": {}}));
 }
 
-/// A random address in 10.96.0.0/12.
-fn random_cluster_ip() -> String {
-    let n = new_uid()
-        .bytes()
-        .fold(7, |a, b| a * 31 % 65_521 + u64::from(b));
-    let [a, b, c, ..] = mix(n).to_le_bytes();
+/// A pseudo-random address in 10.96.0.0/12.
+fn cluster_ip(uid: &str) -> String {
+    let [a, b, c, ..] = hash(uid, 0).to_le_bytes();
     format!("10.{}.{b}.{}", 96 + a % 16, 1 + c % 254)
 }
 

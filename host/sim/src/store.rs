@@ -31,6 +31,7 @@ use crate::{
     controllers::Kind,
     json_accessors::str_or_empty,
     kubernetes_version::Version,
+    name_generation::Uids,
     resource_registry::{Registry, Resource},
 };
 
@@ -49,6 +50,7 @@ pub(crate) struct ChangeNotification {
 pub(crate) struct Store {
     /// The Kubernetes version that the server and its nodes report.
     pub(crate) version: Version,
+    pub(crate) uids: Uids,
     revision: AtomicU64,
     registry: RwLock<Arc<Registry>>,
     /// Number of changes that each collection retains, for watches and paginated lists.
@@ -62,6 +64,7 @@ impl Store {
     pub(crate) fn new(history_events: usize, version: Version) -> Self {
         Self {
             version,
+            uids: Uids::default(),
             revision: AtomicU64::new(1),
             registry: RwLock::new(Arc::new(Registry::builtin())),
             history_events,

@@ -22,12 +22,12 @@ use kperf_plan::{Input, Mode, Resolver, RunRequest, Warning, Workload};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::FailureLimit;
 use kperf_run::{
-    Invocation, earlier_reports,
+    Invocation,
+    earlier_reports::{self, InputLoading},
     output::{
         live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
         sink::Destination,
     },
-    signals,
 };
 use kperf_runtime::World;
 use kperf_workloads::benchmark::{KperfResult, PoolPlacement};
@@ -47,7 +47,7 @@ pub fn run(args: &BenchArgs, invocation: &Invocation, live: LiveView) -> Result<
         let error = BenchArgs::missing_scenario_error(&invocation.plugins);
         return Ok(super::usage_errors::print(&error));
     };
-    signals::defer_exit();
+    let loading = InputLoading::begin(invocation);
     let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let manifest = plugins
         .manifest(name)
@@ -80,9 +80,9 @@ pub fn run(args: &BenchArgs, invocation: &Invocation, live: LiveView) -> Result<
         protect_inputs_from("--result", path, &request.protected_files())?;
     }
     if request.mode == Mode::Execute {
-        earlier_reports::track_result_file(flags.result.as_deref());
+        earlier_reports::track_result_file(invocation, flags.result.as_deref());
     }
-    super::experiment_flags::track_request(&request);
+    let loading = super::experiment_flags::track_request(&request, loading);
     let command_line = CommandLine {
         args: &flags,
         target: |flags| &flags.common.target,
@@ -93,8 +93,8 @@ pub fn run(args: &BenchArgs, invocation: &Invocation, live: LiveView) -> Result<
         Some(_) if flags.result.is_some() => bail_usage!(
             "--result holds the result of one run; export the table of an experiment with --output"
         ),
-        Some(experiment) => experiment.run(&live),
-        None => run_scenario(request.clone(), &flags, plugins, live),
+        Some(experiment) => experiment.run(loading, &live),
+        None => run_scenario(request.clone(), &flags, plugins, loading, live),
     }
 }
 
@@ -135,11 +135,14 @@ fn run_scenario(
     mut request: RunRequest,
     flags: &BenchFlags,
     plugins: Plugins,
+    loading: Option<InputLoading>,
     live: LiveView,
 ) -> Result<Exit, ExitError> {
     // kperf's result format lists every error.
     request.engine.failures = true;
-    earlier_reports::confirm_single_run();
+    if let Some(loading) = loading {
+        loading.confirm_single_run();
+    }
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     if let Workload::Benchmark(benchmark) = &mut plan.workload {

@@ -23,7 +23,7 @@ pub fn run(args: &SearchArgs, invocation: &Invocation, live: LiveView) -> Result
         to_request: &|args| to_request(args, invocation),
         matches: None,
     };
-    command_line.run(&args.experiment, live)
+    command_line.run(&args.experiment, invocation, live)
 }
 
 fn to_request(args: &SearchArgs, invocation: &Invocation) -> Result<RunRequest, ExitError> {

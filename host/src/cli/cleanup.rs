@@ -13,7 +13,9 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
 };
-use kperf_run::{cleanup_command::CLUSTER_SCOPE_VALUE, leftovers, output::live_progress::LiveView};
+use kperf_run::{
+    Invocation, cleanup_command::CLUSTER_SCOPE_VALUE, leftovers, output::live_progress::LiveView,
+};
 
 use crate::cli::{
     TargetArgs,
@@ -24,7 +26,11 @@ use crate::cli::{
 
 mod list;
 
-pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    args: &CleanupArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let id = args
         .run
         .as_deref()
@@ -38,7 +44,11 @@ pub fn run(args: &CleanupArgs, live: &LiveView) -> Result<Exit, ExitError> {
         cluster,
         runtime,
         resolved,
-    } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
+    } = &connect(
+        &args.target,
+        BlockingRuntime::new().or_exit(Exit::Failure)?,
+        invocation,
+    )?;
     let context_namespace = &resolved.config.default_namespace;
     let Some(id) = id else {
         return runtime.block_on(list::run(cluster, args, context_namespace, live));

@@ -5,8 +5,8 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
 };
-use kperf_run::signals;
 pub use kperf_run::target::ClusterConnection;
+use kperf_run::{Invocation, signals};
 
 use crate::cli::TargetArgs;
 
@@ -14,19 +14,25 @@ use crate::cli::TargetArgs;
 pub fn connect(
     args: &TargetArgs,
     runtime: BlockingRuntime,
+    invocation: &Invocation,
 ) -> Result<ClusterConnection, ExitError> {
     let choice = args.choice().or_exit(Exit::Usage)?;
-    ClusterConnection::open(&choice, runtime)
+    ClusterConnection::open(&choice, runtime, invocation)
 }
 
 /// Like [`connect`], but also returns a stop signal that Ctrl-C triggers.
 pub fn connect_interruptible(
     args: &TargetArgs,
+    invocation: &Invocation,
 ) -> Result<(ClusterConnection, StopSignal), ExitError> {
-    let connection = connect(args, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
+    let connection = connect(
+        args,
+        BlockingRuntime::new().or_exit(Exit::Failure)?,
+        invocation,
+    )?;
     for warning in &connection.resolved.warnings {
         tracing::warn!("{warning}");
     }
-    let stop = signals::new_stop();
+    let stop = signals::new_stop(invocation);
     Ok((connection, stop))
 }

@@ -65,7 +65,7 @@ pub fn run(
         is_simulated: runs.iter().all(Report::is_simulated),
     };
     let report = |run_id, now| (comparison.report(run_id, now), runs);
-    finish(&view, outputs, report, live)
+    finish(&view, outputs, report, invocation, live)
 }
 
 fn run_history(
@@ -107,7 +107,7 @@ fn run_history(
         }
         (report, Vec::new())
     };
-    finish(&view, outputs, report, live)
+    finish(&view, outputs, report, invocation, live)
 }
 
 /// Omits the warnings that bear on the result of no run.
@@ -143,7 +143,13 @@ struct View<'a> {
 
 impl View<'_> {
     /// Returns false if the output cannot be written.
-    fn print(&self, result: ResultLine, on_stderr: bool, live: &LiveView) -> bool {
+    fn print(
+        &self,
+        result: ResultLine,
+        on_stderr: bool,
+        invocation: &Invocation,
+        live: &LiveView,
+    ) -> bool {
         let mut out = Layout::new(summary::style(on_stderr));
         let findings: Vec<&Finding> = match out.is_verbose() {
             true => self.findings.iter().collect(),
@@ -162,7 +168,7 @@ impl View<'_> {
                 result,
                 on_stderr: true,
             };
-            return summary.print() && is_printed;
+            return invocation.summaries.print(summary) && is_printed;
         }
         if self.is_simulated {
             out.fields(&[Field::new("Target", SIMULATOR_NOTICE)]);
@@ -173,12 +179,11 @@ impl View<'_> {
         out.item(&self.conclusion, Tone::Plain);
         out.end_block();
         let text = out.into_text();
-        Summary {
+        invocation.summaries.print(Summary {
             text,
             result,
             on_stderr,
-        }
-        .print()
+        })
     }
 }
 
@@ -187,15 +192,17 @@ fn finish(
     view: &View<'_>,
     outputs: Vec<ExportTarget>,
     build_report: impl FnOnce(String, SystemTime) -> (Report, Vec<Report>),
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let now = SystemTime::now();
     let run_id = run_id::new(now, run_id::random_seed());
-    let exports = Exporters::start(outputs, &run_id)?;
+    let exports = Exporters::start(outputs, &run_id, invocation)?;
     let (report, runs) = build_report(run_id, now);
     let is_printed = view.print(
         ResultLine::from_report(&report),
         exports.uses_stdout(),
+        invocation,
         live,
     );
     let is_delivered = exports.finish_comparison(report, runs).print_failures();

@@ -5,25 +5,30 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use kperf_cluster::provisioning::dataset::{DataKind, DataSpec};
 use kperf_process::exit_code::{Exit, ExitError};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 
 use crate::cli::{TargetArgs, table::ListFormat};
 
 mod datasets;
 
-pub fn run(command: DataCommand, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    command: DataCommand,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     match command {
-        DataCommand::Configmap(args) => run_for_kind(DataKind::ConfigMap, args, live),
-        DataCommand::Daemonset(args) => run_for_kind(DataKind::DaemonSet, args, live),
-        DataCommand::Secret(args) => run_for_kind(DataKind::Secret, args, live),
-        DataCommand::Pod(args) => run_for_kind(DataKind::Pod, args, live),
-        DataCommand::Event(args) => run_for_kind(DataKind::Event, args, live),
+        DataCommand::Configmap(args) => run_for_kind(DataKind::ConfigMap, args, invocation, live),
+        DataCommand::Daemonset(args) => run_for_kind(DataKind::DaemonSet, args, invocation, live),
+        DataCommand::Secret(args) => run_for_kind(DataKind::Secret, args, invocation, live),
+        DataCommand::Pod(args) => run_for_kind(DataKind::Pod, args, invocation, live),
+        DataCommand::Event(args) => run_for_kind(DataKind::Event, args, invocation, live),
     }
 }
 
 fn run_for_kind<A: Args + KindFlags>(
     kind: DataKind,
     args: KindArgs<A>,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let (kubeconfig, namespace) = (args.kubeconfig, args.namespace);
@@ -40,15 +45,15 @@ fn run_for_kind<A: Args + KindFlags>(
                 _ => (30.0, 10),
             };
             let rate_limit = (args.qps.unwrap_or(qps), args.burst.unwrap_or(burst));
-            datasets::add(&spec, rate_limit, &args.target, live)
+            datasets::add(&spec, rate_limit, &args.target, invocation, live)
         }
         SetCommand::Delete(mut args) => {
             args.target.set_default_kubeconfig(kubeconfig);
-            datasets::delete(kind, &namespace, &args, live)
+            datasets::delete(kind, &namespace, &args, invocation, live)
         }
         SetCommand::List(mut args) => {
             args.target.set_default_kubeconfig(kubeconfig);
-            datasets::list(kind, &namespace, &args)
+            datasets::list(kind, &namespace, &args, invocation)
         }
     }
 }

@@ -15,7 +15,7 @@ use kperf_input::{
 };
 use kperf_plan::{Mode, RunRequest};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
-use kperf_run::{earlier_reports, output::live_progress::LiveView, signals};
+use kperf_run::{Invocation, earlier_reports::InputLoading, output::live_progress::LiveView};
 use serde_json::{Value, value::RawValue};
 
 use super::{Cli, TargetArgs, rewrite_args::normalise_args, table_flags::TableArgs};
@@ -146,22 +146,28 @@ pub(super) struct CommandLine<'a, A> {
 
 impl<A: Args + Clone> CommandLine<'_, A> {
     /// Runs the experiment that the flags or the file define, or else an ordinary run.
-    pub(super) fn run(&self, flags: &ExperimentArgs, live: LiveView) -> Result<Exit, ExitError> {
-        signals::defer_exit();
+    pub(super) fn run(
+        &self,
+        flags: &ExperimentArgs,
+        invocation: &Invocation,
+        live: LiveView,
+    ) -> Result<Exit, ExitError> {
+        let loading = InputLoading::begin(invocation);
         let request = (self.to_request)(self.args)?;
-        track_request(&request);
+        let loading = track_request(&request, loading);
         match Experiment::detect(self, &request, flags.to_request())? {
-            Some(experiment) => experiment.run(&live),
-            None => kperf_plan::run(&request, live),
+            Some(experiment) => experiment.run(loading, &live),
+            None => kperf_plan::run(&request, loading, live),
         }
     }
 }
 
-/// Tracks the outputs as those of one run per file, until the input turns out to be an experiment or a suite.
-pub(super) fn track_request(request: &RunRequest) {
-    earlier_reports::set_labels(&request.labels);
+/// Tracks the outputs as those of one run per file, until the input turns out to be an experiment or a suite. Returns `None` if
+/// there are no outputs that a signal would have to wait for.
+pub(super) fn track_request(request: &RunRequest, loading: InputLoading) -> Option<InputLoading> {
+    loading.set_labels(&request.labels);
     if request.mode != Mode::Execute || request.outputs.outputs.is_empty() {
-        return signals::allow_exit();
+        return None;
     }
     let mut inputs = request.protected_files();
     match &request.input {
@@ -169,11 +175,12 @@ pub(super) fn track_request(request: &RunRequest) {
             inputs.extend_from_slice(paths);
             for (number, path) in (1..).zip(paths) {
                 let outputs = request.outputs.for_run(number, &path.to_string_lossy());
-                earlier_reports::track_selection(&outputs, inputs.clone());
+                loading.track_selection(&outputs, inputs.clone());
             }
         }
-        _ => earlier_reports::track_selection(&request.outputs, inputs),
+        _ => loading.track_selection(&request.outputs, inputs),
     }
+    Some(loading)
 }
 
 impl<A: Args + Clone> kperf_experiment::CommandLine for CommandLine<'_, A> {

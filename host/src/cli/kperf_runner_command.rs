@@ -9,12 +9,12 @@ use kperf_pods::StoreLocation;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::threshold::FailureLimit;
 use kperf_run::{
-    Invocation, earlier_reports,
+    Invocation,
+    earlier_reports::{self, InputLoading},
     output::{
         live_progress::LiveView, run_exporters::ExportTarget, selection::protect_inputs_from,
         sink::Destination,
     },
-    signals,
 };
 use kperf_workloads::runner_group::runner_process;
 use serde_json::json;
@@ -36,9 +36,10 @@ pub fn run(
         RunnerCommand::Run(args) => *args,
         RunnerCommand::Pod(args) => return run_pod(*args, invocation, live),
     };
-    if args.result.is_some() {
-        signals::defer_exit();
-    }
+    let loading = args
+        .result
+        .is_some()
+        .then(|| InputLoading::begin(invocation));
     args.target.treat_empty_kubeconfig_as_in_cluster();
     let common = CommonArgs {
         parameters: args.parameters,
@@ -79,8 +80,8 @@ pub fn run(
         destination: args.result.map_or(Destination::Stdout, Destination::File),
         facts: Vec::new(),
     }];
-    earlier_reports::track(&outputs);
-    signals::allow_exit();
+    earlier_reports::track(invocation, &outputs);
+    drop(loading);
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     plan.job.outputs = outputs;
@@ -106,7 +107,7 @@ fn run_pod(
         load,
     };
     let exit = runner_process::run(runner, live);
-    kperf_process::terminal::summary::discard_results();
+    invocation.summaries.discard_results();
     exit
 }
 

@@ -44,10 +44,10 @@ pub fn run(args: &MergeArgs, invocation: &Invocation, live: &LiveView) -> Result
     let merged = merge_files(&files, &extra_thresholds, args, live)?;
     let inputs = merged.conclusion_inputs.clone();
     let report = merged.evaluate(&extra_thresholds, args.runner_lines).report;
-    let exports = Exporters::start(outputs, &report.run_id)?;
+    let exports = Exporters::start(outputs, &report.run_id, invocation)?;
     let on_stderr = exports.uses_stdout();
     Ok(kperf_run::conclude_and_export(
-        report, &inputs, exports, on_stderr,
+        report, &inputs, exports, on_stderr, invocation,
     ))
 }
 

@@ -23,7 +23,7 @@ pub fn run(
 ) -> Result<Exit, ExitError> {
     match command {
         NetCommand::Run(args) => local_run::run(&args, invocation, live),
-        NetCommand::Worker(args) => worker::run(*args),
+        NetCommand::Worker(args) => worker::run(*args, invocation),
         NetCommand::Orchestrator(args) => orchestrator::run(&args, invocation, live),
         NetCommand::Launch(args) => launch::run(*args, invocation, live),
         NetCommand::Report(args) => report_command::run(&args, invocation),

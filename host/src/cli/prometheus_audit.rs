@@ -14,7 +14,12 @@ use kperf_results::{
     overall_result::ConclusionInputs,
     report_builder::{self, ExtraResults, RunMetadata},
 };
-use kperf_run::{Invocation, earlier_reports, output::run_exporters::Exporters, run_id, signals};
+use kperf_run::{
+    Invocation,
+    earlier_reports::{self, InputLoading},
+    output::run_exporters::Exporters,
+    run_id,
+};
 
 use super::{
     common_flags::LabelArgs,
@@ -23,12 +28,12 @@ use super::{
 };
 
 pub fn run(args: &AuditArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
-    signals::defer_exit();
+    let loading = InputLoading::begin(invocation);
     let labels = args.labels.parse()?;
     let inputs = args.prometheus.queries.as_slice();
-    earlier_reports::set_labels(&labels);
-    earlier_reports::track_selection(&args.output.to_selection(), inputs.to_vec());
-    earlier_reports::confirm_single_run();
+    loading.set_labels(&labels);
+    loading.track_selection(&args.output.to_selection(), inputs.to_vec());
+    loading.confirm_single_run();
     let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let source = args
         .prometheus
@@ -53,17 +58,17 @@ pub fn run(args: &AuditArgs, invocation: &Invocation) -> Result<Exit, ExitError>
     };
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     output_flags::protect_inputs(&outputs, inputs)?;
-    earlier_reports::track(&outputs);
-    signals::allow_exit();
+    let tracked = earlier_reports::track(invocation, &outputs);
+
     let query_results = source
-        .query_window(&window)
+        .query_window(&window, &invocation.shutdown)
         .map_err(ClientError::into_failed)?;
-    earlier_reports::replace();
-    let exports = Exporters::start(outputs, &facts.run_id)?;
+    tracked.replace();
+    let exports = Exporters::start(outputs, &facts.run_id, invocation)?;
     let on_stderr = exports.uses_stdout();
     let (report, inputs) = evaluate(&facts, &window, query_results);
     Ok(kperf_run::conclude_and_export(
-        report, &inputs, exports, on_stderr,
+        report, &inputs, exports, on_stderr, invocation,
     ))
 }
 

@@ -102,10 +102,10 @@ fn render(report: Report, args: &ReportArgs, invocation: &Invocation) -> Result<
         }
     }
     let exit = Exit::from_report(&report);
-    let exporters = Exporters::start(outputs, &report.run_id)?;
+    let exporters = Exporters::start(outputs, &report.run_id, invocation)?;
     let on_stderr = exporters.uses_stdout();
     Ok(kperf_run::print_and_export(
-        report, exit, exporters, on_stderr,
+        report, exit, exporters, on_stderr, invocation,
     ))
 }
 

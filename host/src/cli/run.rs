@@ -24,7 +24,7 @@ pub fn run(args: &RunArgs, invocation: &Invocation, live: LiveView) -> Result<Ex
         to_request: &|args| to_request(args, invocation),
         matches: None,
     };
-    command_line.run(&args.experiment, live)
+    command_line.run(&args.experiment, invocation, live)
 }
 
 fn to_request(args: &RunArgs, invocation: &Invocation) -> Result<RunRequest, ExitError> {

@@ -39,10 +39,10 @@ pub fn run(
     target.treat_empty_kubeconfig_as_in_cluster();
     match command {
         RunnerGroupCommand::Run(args) => run::run(*args, invocation, live),
-        RunnerGroupCommand::Status(args) => status::run(&args),
+        RunnerGroupCommand::Status(args) => status::run(&args, invocation),
         RunnerGroupCommand::Result(args) => run::result(*args, invocation, live),
         RunnerGroupCommand::Delete(args) => delete_groups(
-            &args.place.connect()?,
+            &args.place.connect(invocation)?,
             &args.place.namespace,
             &args.groups,
             args.timeout,
@@ -87,8 +87,8 @@ pub struct LocationArgs {
 }
 
 impl LocationArgs {
-    fn connect(&self) -> Result<ClusterConnection, ExitError> {
-        connect(&self.target.choice().or_exit(Exit::Usage)?)
+    fn connect(&self, invocation: &Invocation) -> Result<ClusterConnection, ExitError> {
+        connect(&self.target.choice().or_exit(Exit::Usage)?, invocation)
     }
 }
 

@@ -3,7 +3,6 @@
 use std::{
     ffi::OsString,
     path::{Path, PathBuf},
-    sync::Once,
 };
 
 use anyhow::bail;
@@ -130,13 +129,10 @@ impl TargetArgs {
 
     /// Returns the selected target. Warns once if a token was passed on the command line.
     pub fn choice(&self) -> anyhow::Result<TargetChoice> {
-        static WARNED: Once = Once::new();
         if self.token.is_some() {
-            WARNED.call_once(|| {
-                warn(
-                    "--token is visible to other users in the process list; use --token-file or the KPERF_TOKEN environment variable instead",
-                );
-            });
+            warn(
+                "--token is visible to other users in the process list; use --token-file or the KPERF_TOKEN environment variable instead",
+            );
         }
         self.choice_with_env_token(std::env::var("KPERF_TOKEN").ok())
     }

@@ -6,13 +6,17 @@ use anyhow::ensure;
 use clap::{Args, Subcommand};
 use kperf_cluster::provisioning::nodepool::{KWOK_IMAGE, NODES_PER_CONTROLLER, PoolSpec};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 
 use crate::cli::{TargetArgs, node_affinity_flags, table::ListFormat};
 
 mod pools;
 
-pub fn run(command: VirtualClusterCommand, live: &LiveView) -> Result<Exit, ExitError> {
+pub fn run(
+    command: VirtualClusterCommand,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
     let VirtualClusterCommand::Nodepool(mut args) = command;
     let target = match &mut args.command {
         NodepoolCommand::Add(args) => &mut args.target,
@@ -24,15 +28,15 @@ pub fn run(command: VirtualClusterCommand, live: &LiveView) -> Result<Exit, Exit
     match args.command {
         NodepoolCommand::Add(args) => {
             let pool = args.shape.to_spec(args.name);
-            pools::add(&[pool], &args.shape, &args.target, live)
+            pools::add(&[pool], &args.shape, &args.target, invocation, live)
         }
         NodepoolCommand::BatchAdd(args) => {
             let pools = split_into_pools(&args.prefix, args.batch_size, &args.shape)
                 .or_exit(Exit::Usage)?;
-            pools::add(&pools, &args.shape, &args.target, live)
+            pools::add(&pools, &args.shape, &args.target, invocation, live)
         }
-        NodepoolCommand::Delete(args) => pools::delete(&args, live),
-        NodepoolCommand::List(args) => pools::list(&args),
+        NodepoolCommand::Delete(args) => pools::delete(&args, invocation, live),
+        NodepoolCommand::List(args) => pools::list(&args, invocation),
     }
 }
 

@@ -46,7 +46,7 @@ pub fn run(args: &WarmupArgs, invocation: &Invocation, live: &LiveView) -> Resul
         Some(Placement::Local(local)) => Arc::clone(local),
         _ => Arc::new(args.target.for_local_runners()?),
     };
-    let resolved = target::resolve(target.choice())?;
+    let resolved = target::resolve(target.choice(), invocation)?;
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
     let scrape = || runtime.block_on(scrape_cores(&resolved, live));
     let before = scrape();

@@ -9,7 +9,10 @@ use hyper_util::{
     client::legacy::{Builder, Client as HttpClient, Error as HttpError, ResponseFuture},
     rt::{TokioExecutor, TokioTimer},
 };
-use kperf_engine::config::{HeaderProvider, Target};
+use kperf_engine::{
+    config::{HeaderProvider, Target},
+    warning_header::SharedWarnings,
+};
 use kube::client::{Body, middleware::BaseUriLayer};
 use parking_lot::Mutex;
 use rustls::{ClientConfig, RootCertStore};
@@ -60,6 +63,7 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
     };
     let client = Arc::new(AuthenticatedClient {
         credentials: Arc::clone(&target.headers),
+        warnings: target.warnings.clone(),
         pool: Mutex::new((
             target.headers.certificate_version(),
             http.build(connector.clone()),
@@ -72,7 +76,9 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
         async move {
             let uri = request.uri().clone();
             let response = client.send(request).await;
-            response.inspect(|response| server_warnings::record(&uri, response.headers()))
+            response.inspect(|response| {
+                server_warnings::record(&uri, response.headers(), &client.warnings)
+            })
         }
     });
     let service = BaseUriLayer::new(target.url().parse()?).layer(service);
@@ -81,6 +87,7 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
 
 struct AuthenticatedClient {
     credentials: Arc<dyn HeaderProvider>,
+    warnings: SharedWarnings,
     builder: Builder,
     connector: HttpsConnector<Dialer>,
     /// The connections, and the version of their client certificate.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use super::TrackerThreads;
+
 #[derive(Clone, Debug)]
 pub struct TrackOptions {
     /// The number of objects in one list page.
@@ -32,6 +34,8 @@ pub struct TrackOptions {
     pub max_objects: usize,
     /// Maximum total size of distinct captured values. Further values are dropped and counted.
     pub max_capture_bytes: usize,
+    /// Trackers of one resource share a thread if their options are clones.
+    pub threads: TrackerThreads,
 }
 
 impl Default for TrackOptions {
@@ -52,6 +56,7 @@ impl Default for TrackOptions {
             max_page_bytes: 512 << 20,
             max_objects: 1_000_000,
             max_capture_bytes: 64 << 20,
+            threads: TrackerThreads::default(),
         }
     }
 }

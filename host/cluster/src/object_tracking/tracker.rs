@@ -81,7 +81,9 @@ impl Tracker {
         let (stop, stopped) = watch::channel(false);
         let resource = &spec.resource;
         let thread_key = format!("{} {}.{}", target.url(), resource.plural, resource.group);
-        let thread = TrackerThread::get_or_start(thread_key)
+        let thread = options
+            .threads
+            .get_or_start(thread_key)
             .map_err(|error| start_error(&spec.name, error))?;
         let tracker = Self {
             shared: Arc::new(SharedState {

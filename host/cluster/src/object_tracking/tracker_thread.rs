@@ -52,6 +52,7 @@ impl Pauses {
 }
 
 /// The thread ends when this handle is dropped.
+#[derive(Debug)]
 pub(super) struct TrackerThread {
     /// Identifies the server and the resource.
     key: String,
@@ -61,10 +62,13 @@ pub(super) struct TrackerThread {
     _stop: oneshot::Sender<()>,
 }
 
-impl TrackerThread {
-    pub(super) fn get_or_start(key: String) -> io::Result<Arc<Self>> {
-        static THREADS: Mutex<Vec<Weak<TrackerThread>>> = Mutex::new(Vec::new());
-        let mut threads = THREADS.lock();
+/// The running threads of a group of trackers. Clones share their state.
+#[derive(Clone, Debug, Default)]
+pub struct TrackerThreads(Arc<Mutex<Vec<Weak<TrackerThread>>>>);
+
+impl TrackerThreads {
+    pub(super) fn get_or_start(&self, key: String) -> io::Result<Arc<TrackerThread>> {
+        let mut threads = self.0.lock();
         threads.retain(|thread| thread.strong_count() > 0);
         let mut running = threads.iter().filter_map(Weak::upgrade);
         if let Some(thread) = running.find(|thread| thread.key == key) {
@@ -75,7 +79,7 @@ impl TrackerThread {
         let (backlog_sender, backlog) = watch::channel(Duration::ZERO);
         let pauses = Arc::default();
         runtime.spawn(monitor(backlog_sender, Arc::clone(&pauses)));
-        let thread = Arc::new(Self {
+        let thread = Arc::new(TrackerThread {
             key,
             runtime: runtime.handle().clone(),
             backlog,
@@ -136,8 +140,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_saturated_thread_reports_a_backlog() {
-        let [idle, busy] =
-            ["idle", "busy"].map(|key| TrackerThread::get_or_start(key.into()).unwrap());
+        let threads = TrackerThreads::default();
+        let [idle, busy] = ["idle", "busy"].map(|key| threads.get_or_start(key.into()).unwrap());
         busy.runtime.spawn(async {
             loop {
                 std::thread::sleep(Duration::from_millis(50));

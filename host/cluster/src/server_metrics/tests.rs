@@ -142,6 +142,7 @@ fn target(client: Arc<ClientConfig>, token: &str) -> Target {
         }),
         headers: Arc::new(headers),
         proxy: None,
+        warnings: Default::default(),
     }
 }
 

@@ -46,6 +46,8 @@ struct Registry {
     secrets: Arc<Vec<Secret>>,
 }
 
+/// A static, because any thread may read a secret, and a secret in the memory of this process must not reach a plugin
+/// through a handle that never saw it.
 static REGISTRY: LazyLock<Mutex<Registry>> = LazyLock::new(Mutex::default);
 
 /// Returns all secrets registered so far. The same `Arc` is returned until another secret is registered.

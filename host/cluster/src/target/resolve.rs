@@ -2,7 +2,10 @@
 
 use std::{fmt, sync::Arc};
 
-use kperf_engine::config::{HeaderProvider, Target};
+use kperf_engine::{
+    config::{HeaderProvider, Target},
+    warning_header::SharedWarnings,
+};
 
 use crate::target::{
     config_source::TargetSource, credentials, environment::Environment, error::TargetError,
@@ -152,6 +155,7 @@ async fn resolve_loaded(
             tls,
             headers,
             proxy,
+            warnings: SharedWarnings::default(),
         },
         description: loaded.description,
         namespace: loaded.config.default_namespace.clone(),

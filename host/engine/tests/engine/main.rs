@@ -576,6 +576,7 @@ fn plain_target(address: std::net::SocketAddr) -> Target {
         tls: None,
         headers: Arc::new(HeaderMap::new()),
         proxy: None,
+        warnings: Default::default(),
     }
 }
 

@@ -113,6 +113,7 @@ impl Server {
             tls: self.tls.clone(),
             headers: Arc::new(http::HeaderMap::new()),
             proxy: None,
+            warnings: Default::default(),
         }
     }
 }

@@ -12,7 +12,7 @@ use kperf_cluster::{
     observe::{ComponentSpec, EndpointPoller, KubeletPoller, Round, Source},
 };
 use kperf_engine::{StopSignal, config::Target};
-use kperf_process::{blocking_runtime::BlockingRuntime, shutdown};
+use kperf_process::{blocking_runtime::BlockingRuntime, shutdown::Shutdown};
 use kperf_report::{Finding, Metric};
 use parking_lot::Mutex;
 use tokio::{
@@ -40,6 +40,7 @@ pub struct Observer {
     /// Notifies after each round of any component.
     rounds: watch::Sender<()>,
     runtime: Handle,
+    shutdown: Shutdown,
     _thread: Arc<oneshot::Sender<()>>,
 }
 
@@ -57,7 +58,11 @@ pub struct Period {
 }
 
 impl Observer {
-    pub fn start(target: &Target, specs: &[ComponentSpec]) -> anyhow::Result<Self> {
+    pub fn start(
+        target: &Target,
+        specs: &[ComponentSpec],
+        shutdown: &Shutdown,
+    ) -> anyhow::Result<Self> {
         let (thread, is_dropped) = oneshot::channel();
         let (started, has_started) = std::sync::mpsc::channel();
         let run = move || {
@@ -95,6 +100,7 @@ impl Observer {
             components,
             rounds,
             runtime: runtime.clone(),
+            shutdown: shutdown.clone(),
             _thread: Arc::new(thread),
         })
     }
@@ -110,7 +116,15 @@ impl Observer {
         self.components
             .iter()
             .map(|component| Arc::clone(&component.spec))
-            .map(|spec| pprof::record(self.cluster.clone(), spec, directory.into(), end.clone()))
+            .map(|spec| {
+                pprof::record(
+                    self.cluster.clone(),
+                    spec,
+                    directory.into(),
+                    end.clone(),
+                    self.shutdown.clone(),
+                )
+            })
             .collect()
     }
 
@@ -260,7 +274,10 @@ impl Period {
         };
         let mut rounds = self.observer.rounds.subscribe();
         let done = async { while pending().count() > 0 && rounds.changed().await.is_ok() {} };
-        shutdown::with_grace(SHUTDOWN_TIMEOUT, timeout(limit, done)).await;
+        let shutdown = &self.observer.shutdown;
+        shutdown
+            .with_grace(SHUTDOWN_TIMEOUT, timeout(limit, done))
+            .await;
         pending().for_each(|recorder| recorder.lock().gaps.miss_boundary(failure));
     }
 }

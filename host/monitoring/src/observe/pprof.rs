@@ -17,7 +17,7 @@ use kperf_cluster::{
     observe::{ComponentSpec, EndpointClient, EndpointSpec, Replica, Source},
 };
 use kperf_engine::StopSignal;
-use kperf_process::{atomic_file, shutdown};
+use kperf_process::{atomic_file, shutdown::Shutdown};
 use kperf_report::Finding;
 use kperf_results::names::code;
 use parking_lot::Mutex;
@@ -54,6 +54,7 @@ pub(super) async fn record(
     spec: Arc<ComponentSpec>,
     directory: PathBuf,
     end: StopSignal,
+    shutdown: Shutdown,
 ) -> Vec<Finding> {
     let endpoint = match &spec.source {
         Source::Endpoint(endpoint) if !endpoint.pprof.is_empty() => endpoint,
@@ -78,7 +79,8 @@ pub(super) async fn record(
         .map(|profile| Arc::clone(&profiler).record(profile.clone()))
         .collect();
     profiler.end.stopped().await;
-    if shutdown::with_grace(2 * SEGMENT, recordings.join_all())
+    if shutdown
+        .with_grace(2 * SEGMENT, recordings.join_all())
         .await
         .is_none()
     {

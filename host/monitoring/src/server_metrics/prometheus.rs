@@ -21,11 +21,11 @@ use std::{
 
 pub use client::{Client, ClientError};
 pub use evaluate::{QueryResults, Window};
-use kperf_engine::StopSignal;
 use kperf_input::plugins::Plugins;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError},
+    shutdown::Shutdown,
 };
 use kperf_report::{EndState, Metric, Report};
 use kperf_results::threshold::ThresholdSpec;
@@ -97,7 +97,7 @@ impl PrometheusSource {
         &self,
         start: SystemTime,
         end: SystemTime,
-        stop: &StopSignal,
+        shutdown: &Shutdown,
         print_message: impl Fn(&str),
     ) -> QueryResults {
         if self.queries.queries.is_empty() {
@@ -109,7 +109,7 @@ impl PrometheusSource {
             .checked_add(settle)
             .and_then(|settled| settled.duration_since(SystemTime::now()).ok())
             .unwrap_or_default();
-        if !wait.is_zero() && !stop.is_stopped() {
+        if !wait.is_zero() && !shutdown.is_requested() {
             print_message(&format!(
                 "waiting {:.0} s for Prometheus to scrape the end of the run",
                 wait.as_secs_f64().ceil()
@@ -123,10 +123,10 @@ impl PrometheusSource {
         let results = block_on(async {
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                () = stop.stopped() => {}
+                () = shutdown.signal().stopped() => {}
             }
             let client = Client::new(&self.client_config)?;
-            Ok(evaluate::run_queries(&client, &self.queries, &window, &window).await)
+            Ok(evaluate::run_queries(&client, &self.queries, &window, &window, shutdown).await)
         });
         results.unwrap_or_else(|error: ClientError| QueryResults::from_error(&self.queries, &error))
     }
@@ -134,7 +134,11 @@ impl PrometheusSource {
     /// Sends the queries for this window. `$window` starts one scrape interval earlier, because `increase` and `rate`
     /// cannot see what precedes their first sample. If Prometheus becomes unreachable meanwhile, the results contain the
     /// failures.
-    pub fn query_window(&self, window: &Window) -> Result<QueryResults, ClientError> {
+    pub fn query_window(
+        &self,
+        window: &Window,
+        shutdown: &Shutdown,
+    ) -> Result<QueryResults, ClientError> {
         let previous_scrape = window.start.checked_sub(self.queries.scrape_interval);
         let selected = Window::new(previous_scrape.unwrap_or(window.start), window.end);
         block_on(async {
@@ -142,7 +146,7 @@ impl PrometheusSource {
             // Fail early if Prometheus is unreachable, regardless of the queries.
             client.query("vector(1)", "vector(1)", window.end).await?;
             let mut results =
-                evaluate::run_queries(&client, &self.queries, window, &selected).await;
+                evaluate::run_queries(&client, &self.queries, window, &selected, shutdown).await;
             match results.failures.iter().position(ClientError::is_usage) {
                 Some(index) => Err(results.failures.swap_remove(index)),
                 None => Ok(results),

@@ -13,7 +13,7 @@ use std::{
 
 use kperf_cluster::server_metrics::{Buckets, InstanceDelta, Scrape, ScrapeDelta, Scraper};
 use kperf_engine::{StopSignal, config::Target};
-use kperf_process::{blocking_runtime::BlockingRuntime, shutdown};
+use kperf_process::{blocking_runtime::BlockingRuntime, shutdown::Shutdown};
 use kperf_results::threshold::ThresholdSpec;
 use parking_lot::Mutex;
 use run_result::time_series;
@@ -197,6 +197,7 @@ impl Observer {
         in_process: bool,
         mode: ServerMetrics,
         thresholds: &[ThresholdSpec],
+        shutdown: &Shutdown,
     ) -> Option<Self> {
         if mode == ServerMetrics::Off {
             return None;
@@ -204,7 +205,7 @@ impl Observer {
         let (ready_tx, ready) = channel();
         let (points_tx, points) = channel();
         let (commands, commands_rx) = unbounded_channel();
-        let target = target.clone();
+        let (target, shutdown) = (target.clone(), shutdown.clone());
         let mode = mode.for_thresholds(thresholds);
         let run = move || {
             let mut observations = Observations {
@@ -220,6 +221,7 @@ impl Observer {
                         &points_tx,
                         commands_rx,
                         &mut observations,
+                        &shutdown,
                     ));
                 }
                 Err(error) => tracing::warn!("cannot scrape server metrics: {error}"),
@@ -316,6 +318,7 @@ async fn scrape_loop(
     points_tx: &Sender<Vec<Point>>,
     mut commands: UnboundedReceiver<ObserverCommand>,
     observations: &mut Observations,
+    shutdown: &Shutdown,
 ) {
     let mode = observations.mode;
     let scraper = Scraper::discover(target).await;
@@ -356,7 +359,7 @@ async fn scrape_loop(
                 }
                 Some(ObserverCommand::FinishProvisionally(_done)) => {
                     let copy = provisional.insert(observations.clone());
-                    add_last_scrape(&scraper, &last, started, copy).await;
+                    add_last_scrape(&scraper, &last, started, copy,shutdown).await;
                 }
                 Some(ObserverCommand::Resume) => provisional = None,
                 // The observer was dropped.
@@ -364,7 +367,7 @@ async fn scrape_loop(
             },
             () = tick => {
                 scheduled = next.unwrap_or(scheduled);
-                let Some(scrape) = shutdown::with_grace(Duration::ZERO, scraper.scrape()).await else {
+                let Some(scrape) = shutdown.with_grace(Duration::ZERO, scraper.scrape()).await else {
                     continue;
                 };
                 let changes = ScrapeDelta::advance(&mut last, scrape);
@@ -381,7 +384,7 @@ async fn scrape_loop(
     };
     match provisional {
         Some(finished) => *observations = finished,
-        None => add_last_scrape(&scraper, &last, started, observations).await,
+        None => add_last_scrape(&scraper, &last, started, observations, shutdown).await,
     }
 }
 
@@ -390,6 +393,7 @@ async fn add_last_scrape(
     last: &Scrape,
     started: Instant,
     observations: &mut Observations,
+    shutdown: &Shutdown,
 ) {
     if last.samples.is_empty() && observations.before.samples.is_empty() {
         // Without a first scrape, there is no baseline for the last scrape.
@@ -397,7 +401,7 @@ async fn add_last_scrape(
     }
     tokio::time::sleep(SETTLE_DELAY).await;
     // Allow more than the scraper's own deadline, which preserves the samples of the instances that have responded.
-    let scrape = shutdown::with_grace(
+    let scrape = shutdown.with_grace(
         SHUTDOWN_SCRAPE_TIMEOUT + Duration::from_secs(1),
         scraper.scrape(),
     );

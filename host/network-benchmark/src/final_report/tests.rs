@@ -65,7 +65,7 @@ fn conclude_with(run: &NetworkRun, tolerance: &str) -> Conclusion {
         tolerances: vec![tolerance.parse().unwrap()],
         fail_on_inconclusive: true,
     };
-    conclude(&facts, run, &criteria, false)
+    conclude(&facts, run, &criteria, false, &Shutdown::default())
 }
 
 fn summary_text(conclusion: &Conclusion) -> String {

@@ -8,9 +8,11 @@ use kperf_cluster::{
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    shutdown,
 };
-use kperf_run::target::{ClusterConnection, TargetChoice};
+use kperf_run::{
+    Invocation,
+    target::{ClusterConnection, TargetChoice},
+};
 use kperf_workloads::load::check_operations::ROOT_CA_CONFIG_MAP;
 use serde_json::{Value, json};
 
@@ -37,13 +39,14 @@ impl Permissions {
         target: &TargetChoice,
         namespace: Option<&str>,
         scale: f64,
+        invocation: &Invocation,
     ) -> Result<Self, ExitError> {
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
         let ClusterConnection {
             cluster,
             runtime,
             resolved,
-        } = &ClusterConnection::open(target, runtime)?;
+        } = &ClusterConnection::open(target, runtime, invocation)?;
         let query = async {
             let required = [NAMESPACES, CONFIG_MAPS];
             let is_selected = namespace.is_some();
@@ -83,7 +86,7 @@ impl Permissions {
                     (Err(failure), Some(name)) if failure.code == Code::NotFound => bail_usage!("--namespace {name}: {failure}"),
                     (result, _) => result.or_exit(Exit::Target),
                 },
-                () = shutdown::signal().stopped() => Err(Exit::Interrupted.with_error(anyhow::anyhow!("interrupted; nothing was created"))),
+                () = invocation.shutdown.signal().stopped() => Err(Exit::Interrupted.with_error(anyhow::anyhow!("interrupted; nothing was created"))),
             }
         })
     }

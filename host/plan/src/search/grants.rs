@@ -2,7 +2,7 @@
 
 use kperf_cluster::{access::grant::Grant, api::Cluster};
 use kperf_process::blocking_runtime::BlockingRuntime;
-use kperf_run::{job::Job, target};
+use kperf_run::job::Job;
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::Value;
 
@@ -37,7 +37,7 @@ impl Resolver<'_> {
         if self.request.mode == Mode::Validate {
             return None;
         }
-        let target = target::resolve(&job.target).ok()?;
+        let target = job.resolve_target().ok()?;
         BlockingRuntime::new().ok()?.block_on(async {
             let cluster = Cluster::new(&target.server).ok()?;
             let resource = cluster.resolve_kind(api_version, kind).await.ok()?;

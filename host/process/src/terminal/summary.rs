@@ -1,9 +1,12 @@
 //! Prints the summaries of a command, and the `RESULT:` line that ends its output.
 //!
 //! A command may print several summaries, and its exit code may change after the last one, for example if an output
-//! cannot be written. The results are therefore collected, and [`finish`] prints one line when the process exits.
+//! cannot be written. The results are therefore collected, and [`Summaries::finish`] prints one line when the process exits.
 
-use std::io::{self, IsTerminal as _};
+use std::{
+    io::{self, IsTerminal as _},
+    sync::Arc,
+};
 
 use kperf_report::Report;
 use kperf_results::terminal_summary::{ResultLine, Style, render_report};
@@ -13,20 +16,15 @@ use run_result::RunResult;
 use super::{is_stderr_terminal, print_sanitised, report_failure, state::TERMINAL};
 use crate::exit_code::Exit;
 
-static PRINTED: Mutex<Printed> = Mutex::new(Printed::NOTHING);
+/// The summaries that a command has printed. Clones share their state.
+#[derive(Clone, Debug, Default)]
+pub struct Summaries(Arc<Mutex<Printed>>);
 
-/// The summaries that have been printed.
+#[derive(Debug, Default)]
 struct Printed {
     results: Vec<ResultLine>,
     /// True if standard output carries data, or cannot be written.
     on_stderr: bool,
-}
-
-impl Printed {
-    const NOTHING: Self = Self {
-        results: Vec::new(),
-        on_stderr: false,
-    };
 }
 
 /// Returns the style for a summary on standard error or standard output.
@@ -59,22 +57,6 @@ impl Summary {
             on_stderr,
         }
     }
-
-    /// Prints the summary, and records its result for [`finish`]. Returns false if it cannot be written.
-    #[must_use]
-    pub fn print(self) -> bool {
-        let is_printed = report_failure(print_sanitised(&self.text, self.on_stderr));
-        let mut printed = PRINTED.lock();
-        printed.results.push(self.result);
-        printed.on_stderr |= self.on_stderr || !is_printed;
-        is_printed
-    }
-}
-
-/// Prints the summary of a report. Returns false if it cannot be written.
-#[must_use]
-pub fn print_report(report: &Report, on_stderr: bool) -> bool {
-    Summary::from_report(report, on_stderr).print()
 }
 
 /// Prints the figures of a run that has no result yet, on standard error.
@@ -85,29 +67,41 @@ pub fn print_interim(report: &Report) {
     print_sanitised(&text, true).ok();
 }
 
-/// Omits the result line for the summaries so far: a dry run has no result, and the launcher of a pod reports the result
-/// of the pod.
-pub fn discard_results() {
-    *PRINTED.lock() = Printed::NOTHING;
-}
-
-/// Prints the result line, if a summary was printed. Returns the exit code of the process.
-#[must_use]
-pub fn finish(exit: Exit) -> Exit {
-    let Printed { results, on_stderr } = std::mem::replace(&mut *PRINTED.lock(), Printed::NOTHING);
-    let Some(result) = ResultLine::worst(&results) else {
-        return exit;
-    };
-    let print = |exit: Exit, on_stderr| {
-        let line = reconcile(result.clone(), exit).render(exit as u8, style(on_stderr));
-        report_failure(print_sanitised(&line, on_stderr))
-    };
-    if print(exit, on_stderr) {
-        return exit;
+impl Summaries {
+    /// Prints a summary, and records its result for [`Self::finish`]. Returns false if it cannot be written.
+    #[must_use]
+    pub fn print(&self, summary: Summary) -> bool {
+        let is_printed = report_failure(print_sanitised(&summary.text, summary.on_stderr));
+        let mut printed = self.0.lock();
+        printed.results.push(summary.result);
+        printed.on_stderr |= summary.on_stderr || !is_printed;
+        is_printed
     }
-    let exit = exit.combine(Exit::Output);
-    print(exit, true);
-    exit
+
+    /// Omits the result line for the summaries so far: a dry run has no result, and the launcher of a pod reports the result
+    /// of the pod.
+    pub fn discard_results(&self) {
+        *self.0.lock() = Printed::default();
+    }
+
+    /// Prints the result line, if a summary was printed. Returns the exit code of the process.
+    #[must_use]
+    pub fn finish(&self, exit: Exit) -> Exit {
+        let Printed { results, on_stderr } = std::mem::take(&mut *self.0.lock());
+        let Some(result) = ResultLine::worst(&results) else {
+            return exit;
+        };
+        let print = |exit: Exit, on_stderr| {
+            let line = reconcile(result.clone(), exit).render(exit as u8, style(on_stderr));
+            report_failure(print_sanitised(&line, on_stderr))
+        };
+        if print(exit, on_stderr) {
+            return exit;
+        }
+        let exit = exit.combine(Exit::Output);
+        print(exit, true);
+        exit
+    }
 }
 
 /// Makes the result agree with the exit code, which takes precedence.

@@ -21,11 +21,12 @@ use kperf_results::{names::code, report_builder};
 use kperf_runtime::{Exporter, Plugin, Role};
 use tokio::sync::mpsc;
 
-pub use self::{
-    missing_reports::write_if_missing,
-    preflight::{check_outputs, ignored_settings},
+pub(crate) use self::missing_reports::{ReportedOutputs, write_if_missing};
+pub use self::preflight::{check_outputs, ignored_settings};
+use crate::{
+    Invocation,
+    output::sink::{Destination, is_job_summary, is_replaceable, is_stream},
 };
-use crate::output::sink::{Destination, is_job_summary, is_replaceable, is_stream};
 
 /// How long a run waits for a checkpoint. The exporters' thread may be waiting for a server.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -130,11 +131,11 @@ impl ExportTarget {
     }
 
     /// A failure is an error, unlike for a URL: a fallback file would be deleted with its pod.
-    fn clear_config_map(&self) -> Result<(), ExitError> {
+    fn clear_config_map(&self, invocation: &Invocation) -> Result<(), ExitError> {
         let Destination::ConfigMap(config_map) = &self.destination else {
             return Ok(());
         };
-        config_map.clear().map_err(|failure| {
+        config_map.clear(&invocation.server_warnings).map_err(|failure| {
             Exit::Usage.with_error(anyhow!(
                 "{}: {}; run in a pod whose service account may patch this ConfigMap in its namespace",
                 kperf_text::flag("--output", &self.name),
@@ -204,8 +205,12 @@ pub struct Exporters {
 impl Exporters {
     /// Opens every exporter, so that an invalid configuration or an unwritable destination is reported before anything
     /// is measured.
-    pub fn start(outputs: Vec<ExportTarget>, run_id: &str) -> Result<Self, ExitError> {
-        Self::start_with_labels(outputs, run_id, &[])
+    pub fn start(
+        outputs: Vec<ExportTarget>,
+        run_id: &str,
+        invocation: &Invocation,
+    ) -> Result<Self, ExitError> {
+        Self::start_with_labels(outputs, run_id, &[], invocation)
     }
 
     /// Also passes the labels of the run to the exporters, as the facts `label/NAME`.
@@ -213,11 +218,12 @@ impl Exporters {
         outputs: Vec<ExportTarget>,
         run_id: &str,
         labels: &[(String, String)],
+        invocation: &Invocation,
     ) -> Result<Self, ExitError> {
         outputs.iter().try_for_each(ExportTarget::check)?;
         outputs
             .iter()
-            .try_for_each(ExportTarget::clear_config_map)?;
+            .try_for_each(|output| output.clear_config_map(invocation))?;
         let (messages, inbox) = mpsc::unbounded_channel();
         let mut exporters = Self {
             messages,
@@ -236,9 +242,19 @@ impl Exporters {
         }
         let (started_sender, started_receiver) = std::sync::mpsc::channel();
         let (run_id, labels) = (run_id.to_owned(), labels.to_vec());
+        let invocation = invocation.clone();
         let thread = std::thread::Builder::new()
             .name("exporters".to_owned())
-            .spawn(move || exporter_thread::run(outputs, &run_id, &labels, &started_sender, inbox))
+            .spawn(move || {
+                exporter_thread::run(
+                    outputs,
+                    &run_id,
+                    &labels,
+                    &started_sender,
+                    inbox,
+                    &invocation,
+                )
+            })
             .context("cannot start the exporter thread")
             .or_exit(Exit::Failure)?;
         exporters.thread = Some(thread);

@@ -11,6 +11,7 @@
 
 use std::{net::Ipv4Addr, path::PathBuf, sync::Arc};
 
+use kperf_engine::warning_header::SharedWarnings;
 use kperf_runtime::{BoxFuture, Delivery, Failure, OpenFile, Receipt, Sinks, failure};
 use thiserror::Error;
 
@@ -182,6 +183,7 @@ pub struct ExporterSink {
     destination: Destination,
     client: http::Client,
     policy: Arc<WritePolicy>,
+    server_warnings: SharedWarnings,
 }
 
 impl ExporterSink {
@@ -199,6 +201,15 @@ impl ExporterSink {
             destination,
             client: http::Client::new(limits),
             policy: Arc::default(),
+            server_warnings: SharedWarnings::default(),
+        }
+    }
+
+    /// Sets the collection for the warnings of the API server that stores a ConfigMap.
+    pub fn with_server_warnings(self, server_warnings: SharedWarnings) -> Self {
+        Self {
+            server_warnings,
+            ..self
         }
     }
 
@@ -245,7 +256,8 @@ impl Sinks for ExporterSink {
                 Ok(Box::new(file::OutputFile::create(path, &self.policy)?))
             }
             (Destination::ConfigMap(config_map), "") => {
-                let file = config_map::ConfigMapFile::new(config_map, &self.policy);
+                let file =
+                    config_map::ConfigMapFile::new(config_map, &self.policy, &self.server_warnings);
                 Ok(Box::new(file))
             }
             (Destination::Directory(path), "") => {

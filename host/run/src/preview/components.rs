@@ -12,7 +12,6 @@ use kperf_cluster::{
 };
 use kperf_process::{
     exit_code::ExitError,
-    shutdown,
     terminal::{print_message, warn},
 };
 
@@ -26,7 +25,7 @@ type Alternatives = Vec<String>;
 pub(super) fn print_components(plan: &mut Plan) -> Result<(), ExitError> {
     let (specs, intents) = (&mut plan.components, &mut plan.intents);
     match &plan.cluster {
-        Some(cluster) => control_plane::locate(specs, cluster, shutdown::signal())?,
+        Some(cluster) => control_plane::locate(specs, cluster, cluster.shutdown.signal())?,
         None => control_plane::remove_endpoints_without_token(specs),
     }
     let (mut lines, mut choices) = (Vec::new(), BTreeSet::new());
@@ -49,7 +48,7 @@ pub(super) fn print_components(plan: &mut Plan) -> Result<(), ExitError> {
     }
     for grants in choices {
         let used = match &plan.cluster {
-            Some(cluster) => inspect(cluster, shutdown::signal(), async |inspector| {
+            Some(cluster) => inspect(cluster, cluster.shutdown.signal(), async |inspector| {
                 first_permitted(&grants, inspector).await
             })?,
             None => 0,

@@ -8,8 +8,7 @@ use crate::{
     Run,
     output::live_progress::LiveView,
     server_warnings,
-    signals::{self, CleanupGuard},
-    workload::ActiveRun,
+    workload::{ActiveRun, CleanupGuard},
 };
 
 /// Applies the set-up. From here on, the run may own objects, so it must reach its cleanup.
@@ -20,10 +19,9 @@ pub(crate) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Result<(), 
     let has_setup = run.job.setup.namespace().is_some();
     let deletes_load_objects = measurement.load_objects(run).is_deletion_requested;
     if has_setup || measurement.creates_objects() || deletes_load_objects {
-        active.cleanup_guard = Some(if run.target.in_process_server() {
-            CleanupGuard::without_warning()
-        } else {
-            CleanupGuard::for_run(&run.id, run.cleanup_command())
+        let outlives_process = !run.target.in_process_server();
+        active.cleanup_guard = Some(CleanupGuard {
+            _leftover_warning: outlives_process.then(|| run.report_leftovers_on_exit()),
         });
     }
     if has_setup || measurement.creates_objects() {
@@ -32,7 +30,7 @@ pub(crate) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Result<(), 
     if has_setup {
         measurement.apply_setup(run, live)?;
         run.warn_about_inaccessible_namespace(live);
-        server_warnings::print_pending(live);
+        server_warnings::print_pending(&run.job.invocation, live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
     } else if deletes_load_objects && !measurement.creates_objects() {
@@ -92,7 +90,7 @@ impl Run {
             live.print_message(&format!("run {}: using namespace {namespace}", self.id));
         }
         let (session, runtime) = (self.session()?, self.runtime()?);
-        signals::disable_early_exit();
+        self.job.invocation.signals.disable_early_exit();
         let apply = setup.apply(session, self.target.is_simulator, &listener);
         self.target
             .without_scripted_responses(|| runtime.block_on(apply))

@@ -6,9 +6,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::Worker;
-use crate::{
-    name_generation::new_uid, store::Object, timestamps::now_rfc3339, verbs::delete_immediately,
-};
+use crate::{store::Object, timestamps::now_rfc3339, verbs::delete_immediately};
 
 /// Default value of kube-apiserver's `--event-ttl`.
 const TIME_TO_LIVE: Duration = Duration::from_secs(3600);
@@ -45,7 +43,7 @@ impl Worker {
         };
         let name = format!("{}.{:016x}", object.name(), self.next_random());
         let now = jiff::Timestamp::now();
-        let uid = new_uid();
+        let uid = self.store.uids.generate();
         let value = json!({
             "metadata": {
                 "name": name, "namespace": object.namespace(), "uid": uid, "creationTimestamp": now_rfc3339(),

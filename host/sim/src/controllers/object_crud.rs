@@ -145,7 +145,7 @@ impl Worker {
                 tracing::debug!(owner = owner.name(), "cannot create {name}: {reason}");
                 return None;
             }
-            verbs::prepare(&resource, &mut value);
+            verbs::prepare(&resource, &mut value, &self.store.uids);
             let admission = crate::object_validation::object(&resource, &value)
                 .and_then(|()| pod_security::admit(&self.store, &resource, namespace, &value));
             if let Err(status) = admission {

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     handler::ApiCall,
     json_accessors::{ensure_object, object_field_mut, str_or_empty},
-    name_generation::{hash, new_uid, random_name},
+    name_generation::{Uids, hash, random_name},
     object_defaults, pod_security,
     resource_registry::Resource,
     response::ApiResponse,
@@ -38,14 +38,14 @@ pub(super) fn create(call: &ApiCall<'_>, mut value: Value) -> Result<ApiResponse
         &value["metadata"]["generateName"],
     );
     let name = match (str_or_empty(name), str_or_empty(prefix)) {
-        ("", prefix) if !prefix.is_empty() => random_name(prefix, hash(&new_uid(), 0)),
+        ("", prefix) if !prefix.is_empty() => random_name(prefix, hash(&store.uids.generate(), 0)),
         (name, _) => name.to_owned(),
     };
     value["metadata"]["name"] = json!(name);
     if resource.namespaced {
         check_namespace(store, resource, call.namespace, &name)?;
     }
-    prepare(resource, &mut value);
+    prepare(resource, &mut value, &store.uids);
     crate::object_validation::object(resource, &value)?;
     pod_security::admit(store, resource, call.namespace, &value)?;
     let exists = || Status::already_exists(resource, &name);
@@ -68,7 +68,7 @@ pub(super) fn create(call: &ApiCall<'_>, mut value: Value) -> Result<ApiResponse
 }
 
 /// Replaces the metadata that only the server may set, clears the status, and fills in default values.
-pub(crate) fn prepare(resource: &Resource, value: &mut Value) {
+pub(crate) fn prepare(resource: &Resource, value: &mut Value, uids: &Uids) {
     let metadata = object_field_mut(value, "metadata");
     for field in [
         "selfLink",
@@ -79,7 +79,7 @@ pub(crate) fn prepare(resource: &Resource, value: &mut Value) {
     ] {
         metadata.remove(field);
     }
-    metadata.insert("uid".to_owned(), json!(new_uid()));
+    metadata.insert("uid".to_owned(), json!(uids.generate()));
     metadata.insert("creationTimestamp".to_owned(), json!(now_rfc3339()));
     if has_generation(resource) {
         metadata.insert("generation".to_owned(), json!(1));

@@ -2,7 +2,7 @@
 
 use kperf_cluster::provisioning::dataset::{self, DataError, DataKind, DataSpec};
 use kperf_process::exit_code::{self, Exit, ExitError, OrExit as _};
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{Invocation, output::live_progress::LiveView};
 use serde_json::json;
 
 use super::{DeleteArgs, ListArgs};
@@ -16,10 +16,11 @@ pub(super) fn add(
     spec: &DataSpec,
     (qps, burst): (f64, u32),
     target: &TargetArgs,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     spec.validate().or_exit(Exit::Usage)?;
-    let (connection, stop) = connect_interruptible(target)?;
+    let (connection, stop) = connect_interruptible(target, invocation)?;
     let ClusterConnection {
         cluster, runtime, ..
     } = &connection;
@@ -49,9 +50,10 @@ pub(super) fn delete(
     kind: DataKind,
     namespace: &str,
     args: &DeleteArgs,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let (connection, stop) = connect_interruptible(&args.target)?;
+    let (connection, stop) = connect_interruptible(&args.target, invocation)?;
     for name in &args.names {
         let steps = live.step_progress();
         let label = format!("{} {name}", kind.plural());
@@ -77,8 +79,13 @@ pub(super) fn delete(
     Ok(Exit::Success)
 }
 
-pub(super) fn list(kind: DataKind, namespace: &str, args: &ListArgs) -> Result<Exit, ExitError> {
-    let (connection, stop) = connect_interruptible(&args.target)?;
+pub(super) fn list(
+    kind: DataKind,
+    namespace: &str,
+    args: &ListArgs,
+    invocation: &Invocation,
+) -> Result<Exit, ExitError> {
+    let (connection, stop) = connect_interruptible(&args.target, invocation)?;
     let sets = dataset::list(&connection.cluster, kind, namespace, &args.names, &stop);
     let sets = connection.runtime.block_on(sets).map_err(with_exit_code)?;
     let columns: &[&str] = match kind {

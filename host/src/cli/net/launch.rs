@@ -27,10 +27,9 @@ use kperf_process::{
 use kperf_run::{
     Invocation,
     cleanup_command::cleanup_command,
-    earlier_reports,
+    earlier_reports::{self, InputLoading},
     output::live_progress::LiveView,
-    run_id,
-    signals::{self, CleanupGuard},
+    run_id, signals,
     target::kubeconfig_files,
 };
 
@@ -53,9 +52,9 @@ pub fn run(
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let inputs = kubeconfig_files(args.target.choice().ok().as_ref());
-    if !args.dry_run {
-        signals::defer_exit();
-        earlier_reports::track_selection(&args.output.to_selection(), inputs.clone());
+    let loading = (!args.dry_run).then(|| InputLoading::begin(invocation));
+    if let Some(loading) = &loading {
+        loading.track_selection(&args.output.to_selection(), inputs.clone());
     }
     let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
@@ -81,9 +80,9 @@ pub fn run(
     spec.validate_settings().or_exit(Exit::Usage)?;
     if !args.dry_run {
         check_writable(&args.output_directory).or_exit(Exit::Usage)?;
-        earlier_reports::track(&outputs);
     }
-    signals::allow_exit();
+    let tracked = (!args.dry_run).then(|| earlier_reports::track(invocation, &outputs));
+    drop(loading);
     if args.target.sim.is_some() {
         bail_usage!(
             "--sim is not supported: the simulator does not run pods; use `kperf-host net run` to measure on this machine"
@@ -93,25 +92,31 @@ pub fn run(
         cluster,
         runtime,
         resolved,
-    } = &connect(&args.target, BlockingRuntime::new().or_exit(Exit::Failure)?)?;
+    } = &connect(
+        &args.target,
+        BlockingRuntime::new().or_exit(Exit::Failure)?,
+        invocation,
+    )?;
     runtime
         .block_on(preflight(cluster, &mut spec, &args, &measurement, live))
         .map_err(|error| with_target_context(error, &resolved.description))?;
     launch_spec::check_pairs(&spec, &measurement).or_exit(Exit::Usage)?;
-    if args.dry_run {
+    let Some(tracked) = tracked else {
         return print_manifests(&spec);
-    }
+    };
+    tracked.replace();
     let (tool, server) = (Some(&*prepared.plugin), resolved.server.url());
-    let reporter = RunReporter::new(outputs, id.clone(), start, tool, &server)?
+    let reporter = RunReporter::new(outputs, id.clone(), start, tool, &server, invocation)?
         .with_worker_image(&spec.worker_image);
-    let stop = signals::new_stop();
+    let stop = signals::new_stop(invocation);
     spec.credentials = generate_credentials()?;
     let cleanup_command = cleanup_command(&id, Some(&args.target.choice().or_exit(Exit::Usage)?));
-    let cleanup_guard = CleanupGuard::for_run(&id, cleanup_command.clone());
+    let command = cleanup_command.clone();
+    let leftover_warning = invocation.exit_hooks.report_leftovers(&id, move || command);
     let launched = runtime.block_on(launch(cluster, &spec, &stop, &|event| {
         live.print_message(&progress_and_results::format_event(&event, &spec));
     }));
-    drop(cleanup_guard);
+    drop(leftover_warning);
     progress_and_results::conclude(
         launched,
         &spec,

@@ -16,7 +16,12 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
 };
-use kperf_run::{Invocation, earlier_reports, output::live_progress::LiveView, run_id, signals};
+use kperf_run::{
+    Invocation,
+    earlier_reports::{self, InputLoading},
+    output::live_progress::LiveView,
+    run_id, signals,
+};
 
 use crate::cli::{
     net::{
@@ -30,9 +35,9 @@ use crate::cli::{
 };
 
 pub fn run(args: &RunArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
-    signals::defer_exit();
-    earlier_reports::track_selection(&args.output.to_selection(), Vec::new());
-    earlier_reports::track_result_file(args.results.as_deref());
+    let loading = InputLoading::begin(invocation);
+    loading.track_selection(&args.output.to_selection(), Vec::new());
+    earlier_reports::track_result_file(invocation, args.results.as_deref());
     let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut measurement = args.measure.to_measurement()?;
     if measurement.pairs.paths.is_empty() {
@@ -42,13 +47,15 @@ pub fn run(args: &RunArgs, invocation: &Invocation, live: &LiveView) -> Result<E
     local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
     super::result_output::name_benchmark(&mut outputs, &prepared.benchmark);
-    earlier_reports::track(&outputs);
+    let tracked = earlier_reports::track(invocation, &outputs);
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
-    let stop = signals::new_stop();
+    drop(loading);
+    let stop = signals::new_stop(invocation);
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
-    let reporter = RunReporter::new(outputs, run_id, start, tool, "this machine")?;
+    tracked.replace();
+    let reporter = RunReporter::new(outputs, run_id, start, tool, "this machine", invocation)?;
     let thresholds = prepared.criteria.clone();
     let run = measure(args, prepared, stop, live)?;
     let is_written = write_results(&run, args.results.as_deref(), live);

@@ -47,16 +47,21 @@ pub fn run(
     invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let stop = signals::new_stop();
+    let stop = signals::new_stop(invocation);
     let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let Some(destination) = &args.results_to else {
         let (_, exit) = measure(args, &runtime, stop, None, invocation, live)?;
         return Ok(exit);
     };
-    let publisher = publish::start(destination, args.allow_protected_context, &runtime)?;
+    let publisher = publish::start(
+        destination,
+        args.allow_protected_context,
+        &runtime,
+        invocation,
+    )?;
     let progress = publisher.sender();
     let result = measure(args, &runtime, stop, Some(progress), invocation, live);
-    kperf_process::terminal::summary::discard_results();
+    invocation.summaries.discard_results();
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
     live.print_message(&status.message);
@@ -89,19 +94,21 @@ fn measure(
     if let Some(path) = &args.results {
         protect_inputs_from("--results", path, inputs)?;
     }
-    earlier_reports::track(&outputs);
-    earlier_reports::track_result_file(args.results.as_deref());
+    let tracked = earlier_reports::track(invocation, &outputs);
+    earlier_reports::track_result_file(invocation, args.results.as_deref());
     result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let certificates = load_or_create_certificates(&args.tls, live)?;
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
+    tracked.replace();
     let reporter = RunReporter::new(
         outputs,
         run_id,
         start,
         tool,
         "the workers of an orchestrator",
+        invocation,
     )?;
     let mut options = prepared.options(
         usize::try_from(args.workers).unwrap_or(usize::MAX),

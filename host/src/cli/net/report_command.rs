@@ -50,7 +50,14 @@ pub fn run(args: &ReportArgs, invocation: &Invocation) -> Result<Exit, ExitError
     output_flags::protect_inputs(&outputs, slice::from_ref(&args.results))?;
     let start = start_time(&run).unwrap_or_else(SystemTime::now);
     let run_id = run_id::new(start, run_id::random_seed());
-    let reporter = RunReporter::new(outputs, run_id, start, tool.as_deref(), "a results file")?;
+    let reporter = RunReporter::new(
+        outputs,
+        run_id,
+        start,
+        tool.as_deref(),
+        "a results file",
+        invocation,
+    )?;
     Ok(reporter.finish(&run, &thresholds))
 }
 

@@ -14,7 +14,7 @@ use kperf_process::{
 };
 use kperf_results::report_builder::RunMetadata;
 use kperf_run::{
-    earlier_reports,
+    Invocation,
     output::{
         live_progress::LiveView,
         run_exporters::{ExportTarget, Exporters},
@@ -24,6 +24,7 @@ use kperf_runtime::Plugin;
 
 /// Reports the results of a run whose exporters have been started.
 pub struct RunReporter {
+    invocation: Invocation,
     facts: RunMetadata,
     exports: Exporters,
     has_leftovers: bool,
@@ -38,11 +39,12 @@ impl RunReporter {
         start: SystemTime,
         tool: Option<&Plugin>,
         location: &str,
+        invocation: &Invocation,
     ) -> Result<Self, ExitError> {
-        earlier_reports::replace();
-        let exports = Exporters::start(outputs, &run_id)?;
+        let exports = Exporters::start(outputs, &run_id, invocation)?;
         let facts = kperf_network_benchmark::run_facts(run_id, start, tool, location);
         Ok(Self {
+            invocation: invocation.clone(),
             facts,
             exports,
             has_leftovers: false,
@@ -75,10 +77,16 @@ impl RunReporter {
     /// Prints the summary, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, thresholds: &PassCriteria) -> Exit {
-        let conclusion =
-            kperf_network_benchmark::conclude(&self.facts, run, thresholds, self.has_leftovers);
+        let conclusion = kperf_network_benchmark::conclude(
+            &self.facts,
+            run,
+            thresholds,
+            self.has_leftovers,
+            &self.invocation.shutdown,
+        );
         let summary = Summary::from_report(&conclusion.displayed, self.exports.uses_stdout());
-        let is_exported = kperf_run::export(conclusion.summary, summary, self.exports);
+        let is_exported =
+            kperf_run::export(conclusion.summary, summary, self.exports, &self.invocation);
         conclusion.exit.with_outputs(is_exported)
     }
 }

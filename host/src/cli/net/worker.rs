@@ -12,12 +12,12 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
 };
-use kperf_run::signals;
+use kperf_run::{Invocation, signals};
 use kperf_text::flag;
 
 use crate::cli::common_flags::parse_each;
 
-pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
+pub fn run(args: WorkerArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
     let (host, port) = args
         .orchestrator
         .rsplit_once(':')
@@ -43,7 +43,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, ExitError> {
     let allow = AllowList::with_extra_programs(args.allow)
         .map_err(|error| anyhow!("--allow: {}", error.message))
         .or_exit(Exit::Usage)?;
-    let stop = signals::new_stop();
+    let stop = signals::new_stop(invocation);
     let runtime = BlockingRuntime::with_threads(1).or_exit(Exit::Failure)?;
     let options = WorkerOptions {
         host,

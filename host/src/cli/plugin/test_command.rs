@@ -18,7 +18,7 @@ use kperf_plan::generator_config;
 use kperf_plugin_checks::{Checks, Config, Outcome, Simulation, Subject};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    shutdown, terminal,
+    terminal,
 };
 use kperf_results::overall_result::{self, ConclusionInputs};
 use kperf_run::{Invocation, output::run_exporters::Exporters, run_id};
@@ -63,12 +63,12 @@ pub(super) fn run(args: &TestArgs, invocation: &Invocation) -> Result<Exit, Exit
         };
         kperf_plugin_checks::check_plugin(&mut checks, &subject, &simulation, plugins);
     }
-    if shutdown::is_requested() {
+    if invocation.shutdown.is_requested() {
         return Ok(Exit::Interrupted);
     }
     let now = SystemTime::now();
     let run_id = run_id::new(now, run_id::random_seed());
-    let exports = Exporters::start(outputs, &run_id)?;
+    let exports = Exporters::start(outputs, &run_id, invocation)?;
     let is_printed = terminal::print_report(&render_checks(&checks), exports.uses_stdout());
     let mut report = checks.report(&name, run_id, now);
     let exit = Exit::from(overall_result::conclude(

@@ -6,14 +6,15 @@ use kperf_process::{
     exit_code::{Exit, ExitError},
     terminal::warn,
 };
+use kperf_run::Invocation;
 use kperf_workloads::runner_group::find_groups;
 use serde_json::{Value, json};
 
 use super::StatusArgs;
 use crate::cli::table;
 
-pub(super) fn run(args: &StatusArgs) -> Result<Exit, ExitError> {
-    let connection = args.place.connect()?;
+pub(super) fn run(args: &StatusArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let connection = args.place.connect(invocation)?;
     let namespace = &args.place.namespace;
     // Fail if a name is unknown.
     if !args.groups.is_empty() {

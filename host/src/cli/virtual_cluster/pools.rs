@@ -2,7 +2,10 @@
 
 use kperf_cluster::provisioning::nodepool::{self, PoolEvent, PoolOptions, PoolSpec};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
-use kperf_run::output::{live_progress::LiveView, node_pool_progress};
+use kperf_run::{
+    Invocation,
+    output::{live_progress::LiveView, node_pool_progress},
+};
 use serde_json::json;
 
 use super::{DeleteArgs, ListArgs, PoolArgs};
@@ -16,12 +19,13 @@ pub(super) fn add(
     specs: &[PoolSpec],
     pool_args: &PoolArgs,
     target: &TargetArgs,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     for spec in specs {
         spec.validate().or_exit(Exit::Usage)?;
     }
-    let (connection, stop) = connect_interruptible(target)?;
+    let (connection, stop) = connect_interruptible(target, invocation)?;
     let ClusterConnection {
         cluster, runtime, ..
     } = &connection;
@@ -60,8 +64,12 @@ pub(super) fn add(
     Ok(Exit::Success)
 }
 
-pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitError> {
-    let (connection, stop) = connect_interruptible(&args.target)?;
+pub(super) fn delete(
+    args: &DeleteArgs,
+    invocation: &Invocation,
+    live: &LiveView,
+) -> Result<Exit, ExitError> {
+    let (connection, stop) = connect_interruptible(&args.target, invocation)?;
     let ClusterConnection {
         cluster, runtime, ..
     } = &connection;
@@ -89,8 +97,8 @@ pub(super) fn delete(args: &DeleteArgs, live: &LiveView) -> Result<Exit, ExitErr
     Ok(Exit::Success)
 }
 
-pub(super) fn list(args: &ListArgs) -> Result<Exit, ExitError> {
-    let (connection, stop) = connect_interruptible(&args.target)?;
+pub(super) fn list(args: &ListArgs, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let (connection, stop) = connect_interruptible(&args.target, invocation)?;
     let pools = connection
         .runtime
         .block_on(nodepool::list(&connection.cluster, &stop))

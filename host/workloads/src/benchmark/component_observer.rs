@@ -13,6 +13,7 @@ use kperf_monitoring::{
     observe::{Observed, Observer, Period, Work},
     server_metrics::request_labels::SeriesClasses,
 };
+use kperf_process::shutdown::Shutdown;
 use kperf_report::{Finding, Severity};
 use kperf_runtime::{
     Failure, async_trait,
@@ -39,7 +40,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 enum Components {
     None,
     User(Arc<kperf_run::Observation>),
-    Plugin(Box<Target>, Vec<ComponentSpec>),
+    Plugin(Box<Target>, Vec<ComponentSpec>, Shutdown),
 }
 
 struct PluginObserver {
@@ -62,7 +63,7 @@ pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, F
     let specs = entry.map(|entry| plugin_component::resolve(host, entry));
     let components = match (specs.transpose()?, &host.observation) {
         (Some(specs), _) if !host.benchmark.is_dry_run() => {
-            Components::Plugin(Box::new(host.target.clone()), specs)
+            Components::Plugin(Box::new(host.target.clone()), specs, host.shutdown.clone())
         }
         (None, Some(observation)) => Components::User(Arc::clone(observation)),
         _ => Components::None,
@@ -83,7 +84,7 @@ pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, F
 
 impl Components {
     async fn open(&self, is_part: bool) -> Result<Option<Period>, Failure> {
-        let (target, specs) = match self {
+        let (target, specs, shutdown) = match self {
             Self::None => return Ok(None),
             Self::User(observation) if is_part => {
                 let period = observation.observer.start_period(Instant::now());
@@ -92,9 +93,9 @@ impl Components {
                 return Ok(Some(period));
             }
             Self::User(observation) => return Ok(Some(observation.observer.open().await)),
-            Self::Plugin(target, specs) => (target, specs),
+            Self::Plugin(target, specs, shutdown) => (target, specs, shutdown),
         };
-        let observer = Observer::start(target, specs)
+        let observer = Observer::start(target, specs, shutdown)
             .map_err(|error| failure("failed", format!("{error:#}")))?;
         let deadline = Instant::now() + BASELINE_TIMEOUT;
         let first = observer.open().await;

@@ -22,7 +22,7 @@ use kperf_input::common_keys::substitute_run_scope;
 use kperf_monitoring::server_metrics::ServerMetrics;
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
-    shutdown, terminal,
+    terminal,
 };
 use kperf_results::threshold::ThresholdSpec;
 use kperf_run::{
@@ -33,7 +33,7 @@ use kperf_run::{
     run_id,
     setup::Setup,
     signals::{self, EarlyExit},
-    target::{self, RunTarget, TargetChoice},
+    target::{RunTarget, TargetChoice},
 };
 use kperf_runtime::{Failure, benchmark::Kind};
 use serde_json::Value;
@@ -161,8 +161,9 @@ pub(super) fn run(
     mut workload: BenchmarkWorkload,
     live: &LiveView,
 ) -> Result<DryRun, ExitError> {
-    signals::new_stop();
-    let _early_exit = EarlyExit::allow();
+    let invocation = &job.invocation.clone();
+    signals::new_stop(invocation);
+    let _early_exit = EarlyExit::allow(invocation);
     let targets = Targets::choose(&mut job, &workload.benchmark, live)?;
     let Benchmark {
         runners,
@@ -202,7 +203,7 @@ pub(super) fn run(
     let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
 
     let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
-    terminal::summary::discard_results();
+    invocation.summaries.discard_results();
     let declared = Rc::into_inner(declarations).and_then(|cell| cell.into_inner());
     let Some(declared) = declared.filter(|_| mode == Mode::Preview) else {
         return Ok(DryRun {
@@ -298,7 +299,7 @@ fn check_grants(
     setup: &Setup,
     cluster: &RunTarget,
 ) -> Result<BTreeSet<String>, ExitError> {
-    let (problem, existing) = inspect(cluster, shutdown::signal(), async |inspector| {
+    let (problem, existing) = inspect(cluster, cluster.shutdown.signal(), async |inspector| {
         grant_preflight::find_missing(inspector, intents, policy, setup).await
     })?;
     problem.into_iter().for_each(terminal::warn);
@@ -324,10 +325,10 @@ impl Targets {
             cluster_declarations: None,
         };
         if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
-            return target::resolve(&job.target).map(same);
+            return job.resolve_target().map(same);
         }
         let (mut cluster, mut cluster_declarations) = (None, None);
-        if let Some(mut context) = dry_run_cluster(&job.target)? {
+        if let Some(mut context) = dry_run_cluster(job)? {
             let declared = silent_dry_run(job, benchmark, &context, live)?;
             if declared.has_passed {
                 // The warnings have been printed.
@@ -339,7 +340,7 @@ impl Targets {
         }
         job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
         Ok(Self {
-            plugin: target::resolve(&job.target)?,
+            plugin: job.resolve_target()?,
             cluster,
             cluster_declarations,
         })

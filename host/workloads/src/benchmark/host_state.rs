@@ -10,11 +10,17 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::{RunId, Session, access::authorization_gate::Access, api::ApiFailure};
+use kperf_cluster::{
+    RunId, Session, access::authorization_gate::Access, api::ApiFailure,
+    object_tracking::TrackOptions,
+};
 use kperf_engine::{StopSignal, config::Target};
 use kperf_input::plugins::Plugins;
 use kperf_monitoring::server_metrics::prometheus::{Client, ClientError};
-use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    shutdown::Shutdown,
+};
 use kperf_run::{
     Observation, Period, Run, cleanup::CleanupOptions, output::live_progress::LiveView,
     setup::Setup,
@@ -62,6 +68,8 @@ pub(super) struct Host {
     pub(super) targets_simulator: bool,
     /// The origin of the timestamps that the plugin sees.
     pub(super) epoch: Instant,
+    pub(super) shutdown: Shutdown,
+    pub(super) track_options: TrackOptions,
     /// The same instant on the clock of the report.
     pub(super) start: SystemTime,
     pub(super) server_version: Option<(String, String)>,
@@ -157,6 +165,8 @@ impl Host {
             target,
             targets_simulator,
             epoch: run.epoch,
+            shutdown: run.target.shutdown.clone(),
+            track_options: TrackOptions::default(),
             start: run.start,
             server_version,
             has_started: AtomicBool::new(false),

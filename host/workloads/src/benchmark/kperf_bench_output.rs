@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::server_metrics::Scraper;
 use kperf_engine::config::Target;
-use kperf_process::shutdown;
+use kperf_process::shutdown::Shutdown;
 use kperf_report as report;
 use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase, RunMetadata};
 use kperf_run::output::sink::{Destination, ExporterSink};
@@ -40,30 +40,35 @@ type Cores = Option<BTreeMap<String, u32>>;
 /// The cores before the benchmark, and the scraper for the cores after it.
 pub(super) struct CoreCounts {
     scraper: Scraper,
+    shutdown: Shutdown,
     before: Cores,
 }
 
 impl CoreCounts {
-    pub(super) async fn scrape(target: &Target) -> Self {
+    pub(super) async fn scrape(target: &Target, shutdown: &Shutdown) -> Self {
         let scraper = Scraper::discover(target).await;
-        let before = scrape_cores(&scraper).await;
-        Self { scraper, before }
+        let before = scrape_cores(&scraper, shutdown).await;
+        Self {
+            scraper,
+            shutdown: shutdown.clone(),
+            before,
+        }
     }
 }
 
-async fn scrape_cores(scraper: &Scraper) -> Cores {
-    let by_address: BTreeMap<String, u32> =
-        shutdown::with_grace(Duration::from_secs(2), scraper.scrape())
-            .await?
-            .cores()
-            .into_iter()
-            .filter_map(|(instance, cores)| {
-                let address = instance
-                    .parse::<SocketAddr>()
-                    .map_or(instance, |address| address.ip().to_string());
-                Some((address, cores?))
-            })
-            .collect();
+async fn scrape_cores(scraper: &Scraper, shutdown: &Shutdown) -> Cores {
+    let by_address: BTreeMap<String, u32> = shutdown
+        .with_grace(Duration::from_secs(2), scraper.scrape())
+        .await?
+        .cores()
+        .into_iter()
+        .filter_map(|(instance, cores)| {
+            let address = instance
+                .parse::<SocketAddr>()
+                .map_or(instance, |address| address.ip().to_string());
+            Some((address, cores?))
+        })
+        .collect();
     (!by_address.is_empty()).then_some(by_address)
 }
 
@@ -75,7 +80,10 @@ impl KperfResult {
         run_info: &RunInfo,
         cores: CoreCounts,
     ) -> anyhow::Result<()> {
-        let cores = (&cores.before, &scrape_cores(&cores.scraper).await);
+        let cores = (
+            &cores.before,
+            &scrape_cores(&cores.scraper, &cores.shutdown).await,
+        );
         phases.retain(MeasuredPhase::is_load);
         let load_report = report_builder::build(facts, &phases, ExtraResults::default());
         let result = self.render_result(load_report).await?;

@@ -111,7 +111,7 @@ impl Measurement for BenchmarkMeasurement {
         if self.host.benchmark.kperf.is_some() {
             self.cores = Some(
                 run.runtime()?
-                    .block_on(CoreCounts::scrape(&run.target.server)),
+                    .block_on(CoreCounts::scrape(&run.target.server, &run.target.shutdown)),
             );
         }
         Ok(())

@@ -17,7 +17,7 @@ use kperf_cluster::{
     Session,
     access::grant::Verb,
     api::Resource,
-    object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
+    object_tracking::{self, ObjectRecord, TrackError, Tracker},
     session::stall_diagnosis::Selection,
 };
 use kperf_report::{Check, LoadGeneratorStatus, Severity};
@@ -94,9 +94,9 @@ impl TrackingHost for Host {
         self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
         let resource = self.authorize_watch(&options).await?;
         let spec = spec::from_options(&options, &resource)?;
-        let track_options = TrackOptions::default();
+
         let listed_ns = self.session.ns_since_start(std::time::Instant::now());
-        let started = Tracker::start(self.target.clone(), &spec, &track_options, self.epoch);
+        let started = Tracker::start(self.target.clone(), &spec, &self.track_options, self.epoch);
         let started = async { started.await.map_err(to_failure) };
         let tracker = self.unless_stopped(started).await?;
         self.session

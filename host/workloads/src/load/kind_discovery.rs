@@ -18,7 +18,10 @@ use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
     terminal::warn,
 };
-use kperf_run::target::{self, TargetChoice};
+use kperf_run::{
+    Invocation,
+    target::{self, TargetChoice},
+};
 use kperf_runtime::{ApiResource, Discovery};
 use parking_lot::Mutex;
 
@@ -217,10 +220,11 @@ pub fn check(
     phases: &[PreparedPhase],
     choice: &TargetChoice,
     defined: &[Resource],
+    invocation: &Invocation,
 ) -> Result<(), ExitError> {
     if !is_used(phases) {
         return Ok(());
     }
-    let target = target::resolve(choice)?;
+    let target = target::resolve(choice, invocation)?;
     connect(phases, &target.server, defined, UnknownKind::Reject)
 }

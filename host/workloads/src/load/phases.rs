@@ -11,7 +11,6 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     access::{authorization_gate::Gate, field_managers},
-    api::server_warnings,
     server_metrics::ThrottlingMonitor,
 };
 use kperf_engine::{
@@ -19,6 +18,7 @@ use kperf_engine::{
     config::{ArrivalProcess, EngineConfig, Growth, Pacing, PhaseConfig, Protocol, Target},
     measure::{busy_clients::ClientShortageDetector, self_check},
     phase_result::{Interval, PhaseResult},
+    warning_header::SharedWarnings,
 };
 use kperf_input::profile::{Connections, ContentType, arrivals_name, auto_conns};
 use kperf_monitoring::server_metrics::request_labels::{self, SeriesClasses};
@@ -180,6 +180,7 @@ pub struct PhaseRunner {
     /// Number of phases started so far.
     phase_count: u32,
     open_gap: OpenGap,
+    server_warnings: SharedWarnings,
     has_warned_about_clients: bool,
 }
 
@@ -262,6 +263,7 @@ impl PhaseRunner {
             start_at: None,
             phase_count: 0,
             open_gap: OpenGap::default(),
+            server_warnings: target.warnings.clone(),
             has_warned_about_clients: false,
         })
     }
@@ -369,7 +371,7 @@ impl PhaseRunner {
                     listener.on_interval(phase_config, interval);
                 });
         for warning in result.server_messages.warnings.iter() {
-            server_warnings::pending().insert(warning);
+            self.server_warnings.lock().insert(warning);
         }
         let health = self_check(
             &result,

@@ -44,7 +44,7 @@ pub fn plan(
     runners: u32,
     heading: &str,
 ) -> Result<Plan, ExitError> {
-    let cluster = preview::dry_run_cluster(&job.target)?;
+    let cluster = preview::dry_run_cluster(&job)?;
     if let Some(cluster) = cluster.as_ref().filter(|_| kind_discovery::is_used(phases)) {
         check_kinds(&job, phases, cluster)?;
     }

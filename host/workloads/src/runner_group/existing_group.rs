@@ -9,8 +9,8 @@ use kperf_process::{
 };
 use kperf_report::Report;
 use kperf_run::{
-    Measured, Measurement, Run, Workload, driver, job::Job, output::live_progress::LiveView,
-    signals, target::RunTarget,
+    Invocation, Measured, Measurement, Run, Workload, driver, job::Job,
+    output::live_progress::LiveView, signals, target::RunTarget,
 };
 use tokio::task::JoinHandle;
 
@@ -22,9 +22,10 @@ use super::{
 pub fn report_results(
     target: &RunTarget,
     groups: Vec<(GroupRef, Job)>,
+    invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    signals::new_stop();
+    signals::new_stop(invocation);
     let plans = groups.into_iter().map(|(group, mut job)| {
         job.id = Some(group.run.to_string());
         // The load has started or ended long ago.

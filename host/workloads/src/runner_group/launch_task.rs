@@ -8,7 +8,8 @@ use kperf_engine::StopSignal;
 use kperf_monitoring::server_metrics::request_labels::SeriesClasses;
 use kperf_process::{exit_code::ExitError, terminal};
 use kperf_run::{
-    LiveThresholds, Period, Timeout, format_grants, output::run_exporters::IntervalSender, signals,
+    Invocation, LiveThresholds, Period, Timeout, format_grants,
+    output::run_exporters::IntervalSender, signals,
 };
 
 use super::{
@@ -19,6 +20,7 @@ use super::{
 pub(super) type Launched = Result<(RunningGroup, Option<Supervised>), ExitError>;
 
 pub(super) struct Launch {
+    pub(super) invocation: Invocation,
     pub(super) group: Group,
     pub(super) site: Site,
     pub(super) cluster: Cluster,
@@ -39,7 +41,7 @@ impl Launch {
     pub(super) async fn run(self) -> Launched {
         // Unlike `stop`, a threshold does not trigger this, because runners that accept commands stop by themselves.
         let interrupt = StopSignal::new();
-        signals::install(&interrupt);
+        signals::install(&interrupt, &self.invocation);
         let mut running = match Box::pin(self.create(&interrupt)).await {
             // The other groups may run for a long time.
             Err(error) if self.has_siblings => {

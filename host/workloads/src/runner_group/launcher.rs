@@ -9,7 +9,7 @@ use kperf_input::{
 use kperf_monitoring::server_metrics::ServerMetrics;
 use kperf_process::exit_code::{ExitError, bail_usage};
 use kperf_run::{
-    FinishedRun, driver,
+    FinishedRun, Invocation, driver,
     job::{Job, Mode},
     output::live_progress::LiveView,
     run_id,
@@ -67,7 +67,7 @@ pub fn run_distributed(
         },
         supervision: Supervision::Owned,
     };
-    let id = launcher.launch_id(&job.target);
+    let id = launcher.launch_id(&job.target, &job.invocation);
     let name = unique_name("load", &id, 0);
     let options = GroupOptions {
         total_load: Some(1),
@@ -94,9 +94,9 @@ impl Launcher {
     }
 
     /// Returns an ID with the server's time. An invalid target is reported later, after the errors in the files.
-    pub fn launch_id(&self, target: &TargetChoice) -> String {
+    pub fn launch_id(&self, target: &TargetChoice, invocation: &Invocation) -> String {
         let creates_objects = self.mode == Mode::Execute && !self.is_simulator();
-        let target = creates_objects.then(|| target::resolve(target).ok());
+        let target = creates_objects.then(|| target::resolve(target, invocation).ok());
         target
             .flatten()
             .as_ref()
@@ -128,7 +128,7 @@ impl Launcher {
             seed: job.seed,
             is_simulator: self.is_simulator(),
             kinds: match self.mode {
-                Mode::Execute => KindSource::Flags(job.target.clone()),
+                Mode::Execute => KindSource::Flags(job.target.clone(), job.invocation.clone()),
                 // The preview resolves the kinds, if the target is reachable.
                 Mode::Validate | Mode::Preview => KindSource::None,
             },

@@ -5,7 +5,10 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
-use kperf_run::target::{ClusterConnection, TargetChoice};
+use kperf_run::{
+    Invocation,
+    target::{ClusterConnection, TargetChoice},
+};
 
 pub(super) fn reject_simulator(target: &TargetChoice) -> Result<(), ExitError> {
     if matches!(target, TargetChoice::Sim(_)) {
@@ -16,11 +19,15 @@ pub(super) fn reject_simulator(target: &TargetChoice) -> Result<(), ExitError> {
     Ok(())
 }
 
-pub fn connect(target: &TargetChoice) -> Result<ClusterConnection, ExitError> {
+pub fn connect(
+    target: &TargetChoice,
+    invocation: &Invocation,
+) -> Result<ClusterConnection, ExitError> {
     reject_simulator(target)?;
     ClusterConnection::open(
         target,
         BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,
+        invocation,
     )
 }
 

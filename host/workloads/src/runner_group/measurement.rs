@@ -15,7 +15,6 @@ use kperf_pods::runner_group::{check_permissions, namespace_exists};
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
-    shutdown,
 };
 use kperf_run::{
     Measured, Measurement, Preflight, Run, Workload, cleanup::CleanupOutcome, job::Job,
@@ -233,6 +232,7 @@ impl Measurement for GroupMeasurement {
             });
         }
         let launch = Launch {
+            invocation: run.job.invocation.clone(),
             group: self.workload.group.clone(),
             site: self.workload.launcher.site.clone(),
             cluster: run.session()?.cluster().clone(),
@@ -279,7 +279,7 @@ impl Measurement for GroupMeasurement {
         // The cleanup may delete the reports, so a signal must not cancel the retries for them.
         let stop = match self.on_interrupt(run) {
             OnInterrupt::Terminate { .. } => StopSignal::new(),
-            OnInterrupt::Detach { .. } => shutdown::signal().clone(),
+            OnInterrupt::Detach { .. } => run.job.invocation.shutdown.signal().clone(),
         };
         let Some((running, supervised)) = self.running.as_mut().zip(self.supervised.take()) else {
             return Ok(None);
@@ -306,7 +306,7 @@ impl Measurement for GroupMeasurement {
         };
         let results =
             LauncherResults::new(&measured.report, &run.job.thresholds, run.job.failure_limit);
-        let store = cluster_store(cluster, group, shutdown::signal());
+        let store = cluster_store(cluster, group, run.job.invocation.shutdown.signal());
         let runtime = run.runtime().map_err(|failed| failed.error)?;
         runtime.block_on(results.write(&store)).context(
             "`rg result` will lack the live thresholds and the metrics of servers and components",

@@ -17,7 +17,7 @@ use kperf_input::{
 use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, GroupSpec, Plan};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
-use kperf_run::{run_id, setup::Setup, target::TargetChoice};
+use kperf_run::{Invocation, run_id, setup::Setup, target::TargetChoice};
 
 use super::{
     load_split::check_split,
@@ -80,7 +80,7 @@ pub enum KindSource {
     #[default]
     None,
     /// The target that the user's flags select.
-    Flags(TargetChoice),
+    Flags(TargetChoice, Invocation),
     /// The server of a benchmark, which may just have created a CustomResourceDefinition.
     Benchmark(Target),
 }
@@ -89,7 +89,9 @@ impl KindSource {
     fn connect(&self, phases: &[PreparedPhase], setup: &Setup) -> Result<(), ExitError> {
         match self {
             Self::None => Ok(()),
-            Self::Flags(choice) => kind_discovery::check(phases, choice, setup.defined_kinds()),
+            Self::Flags(choice, invocation) => {
+                kind_discovery::check(phases, choice, setup.defined_kinds(), invocation)
+            }
             Self::Benchmark(server) => {
                 kind_discovery::connect(phases, server, &[], UnknownKind::Wait)
             }

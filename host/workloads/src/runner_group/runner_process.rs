@@ -28,7 +28,6 @@ use kperf_pods::{
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
-    shutdown,
     terminal::print_message,
 };
 use kperf_report::Finding;
@@ -80,7 +79,7 @@ pub struct RunnerConfig {
 /// Runs one member of a runner group: unpacks the bundle, connects, agrees on a start time, sends the load and delivers
 /// the report. Errors are also written to the store.
 pub fn run(mut runner: RunnerConfig, live: LiveView) -> Result<Exit, ExitError> {
-    let stop = signals::new_stop();
+    let stop = signals::new_stop(&runner.invocation);
     if let Some(parent) = runner.parent {
         exit_with_parent(parent, runner.store.clone());
     }
@@ -104,7 +103,7 @@ pub fn run(mut runner: RunnerConfig, live: LiveView) -> Result<Exit, ExitError> 
     match measured {
         Ok((plan, exit)) => {
             // Only a signal shortens the delivery; an abort does not.
-            let stop = signals::new_stop();
+            let stop = signals::new_stop(&runner.invocation);
             let delivered =
                 runtime.block_on(deliver(&runner, &plan, &store, status.clone(), &stop));
             if let Err(error) = &delivered {
@@ -115,7 +114,8 @@ pub fn run(mut runner: RunnerConfig, live: LiveView) -> Result<Exit, ExitError> 
             }
             delivered.or_exit(Exit::Output)?;
             // A runner that its launcher or a threshold has stopped must not count as a failed pod.
-            let is_stopped_by_launcher = exit == Exit::Interrupted && !shutdown::is_requested();
+            let is_stopped_by_launcher =
+                exit == Exit::Interrupted && !runner.invocation.shutdown.is_requested();
             Ok(if is_stopped_by_launcher {
                 Exit::Success
             } else {
@@ -166,7 +166,7 @@ fn open_store(runner: &RunnerConfig, runtime: &BlockingRuntime) -> Result<Store,
     match &runner.store {
         StoreLocation::Directory(directory) => Ok(Store::Directory(DirectoryStore::new(directory))),
         StoreLocation::Cluster { namespace, group } => {
-            let resolved = target::resolve(&runner.target)?;
+            let resolved = target::resolve(&runner.target, &runner.invocation)?;
             let cluster = resolved.cluster(runtime).or_exit(Exit::Target)?;
             // The report must be delivered even after the run was stopped.
             let store = ClusterStore::new(cluster, namespace, group, StopSignal::new());

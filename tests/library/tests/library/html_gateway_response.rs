@@ -125,6 +125,7 @@ fn api_client_treats_html_response_as_permanent_error() {
         tls: None,
         headers: std::sync::Arc::new(http::HeaderMap::new()),
         proxy: None,
+        warnings: Default::default(),
     };
     let nodes = Resource {
         version: "v1".to_owned(),

@@ -168,6 +168,7 @@ async fn scraper_at(addresses: Vec<SocketAddr>) -> Scraper {
         tls: None,
         headers: Arc::new(HeaderMap::new()),
         proxy: None,
+        warnings: Default::default(),
     };
     Scraper::discover(&target).await
 }

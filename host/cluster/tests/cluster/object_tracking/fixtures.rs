@@ -65,6 +65,7 @@ pub(crate) fn target(url: &str) -> Target {
         tls: None,
         headers: Arc::new(http::HeaderMap::new()),
         proxy: None,
+        warnings: Default::default(),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use kperf_formats::report_names::FindingCode;
-use kperf_process::shutdown;
+use kperf_process::shutdown::Shutdown;
 use kperf_report::{self as report, Severity};
 use kperf_results::{names::code, threshold::ThresholdSpec};
 use run_result::time_series::{Point, TimeSeries, Timeline};
@@ -201,6 +201,7 @@ pub(super) async fn run_queries(
     queries: &Queries,
     window: &Window,
     selected: &Window,
+    shutdown: &Shutdown,
 ) -> QueryResults {
     let mut results = QueryResults::default();
     for warning in &queries.warnings {
@@ -237,7 +238,8 @@ pub(super) async fn run_queries(
             }
         }
     };
-    let is_interrupted = shutdown::with_grace(SHUTDOWN_GRACE, send_all)
+    let is_interrupted = shutdown
+        .with_grace(SHUTDOWN_GRACE, send_all)
         .await
         .is_none();
     if !pending.is_empty() {

@@ -19,6 +19,7 @@ fn target(addresses: Vec<SocketAddr>) -> Target {
         tls: None,
         headers: Arc::new(http::HeaderMap::new()),
         proxy: None,
+        warnings: Default::default(),
     }
 }
 
@@ -66,7 +67,7 @@ fn failed_scrape_keeps_apiserver_instance_counters() {
     let (failing, scrapes) = fake_instance(20, &[3]);
     let target = target(vec![steady, failing]);
     let mode = ServerMetrics::Periodic(Duration::from_millis(100));
-    let observer = Observer::start(&target, false, mode, &[]).unwrap();
+    let observer = Observer::start(&target, false, mode, &[], &Shutdown::default()).unwrap();
     let deadline = Instant::now() + Duration::from_secs(30);
     while scrapes.load(Ordering::SeqCst) < 6 {
         assert!(Instant::now() < deadline, "{scrapes:?}");
@@ -103,7 +104,7 @@ fn huge_scrape_interval_scrapes_only_at_start_and_end() {
     let (address, scrapes) = fake_instance(10, &[]);
     let target = target(vec![address]);
     let mode = ServerMetrics::Periodic(Duration::MAX);
-    let mut observer = Observer::start(&target, false, mode, &[]).unwrap();
+    let mut observer = Observer::start(&target, false, mode, &[], &Shutdown::default()).unwrap();
     observer.wait_until_ready();
     let observations = observer.finish(&StopSignal::new());
     assert!(
@@ -120,7 +121,8 @@ fn baseline_reset_discards_earlier_requests_only_if_before_deadline() {
         let (address, scrapes) = fake_instance(10, &[]);
         let target = target(vec![address]);
         let mode = ServerMetrics::BeforeAndAfter { explicit: true };
-        let mut observer = Observer::start(&target, false, mode, &[]).unwrap();
+        let mut observer =
+            Observer::start(&target, false, mode, &[], &Shutdown::default()).unwrap();
         observer.wait_until_ready();
         let now = Instant::now();
         observer.handle().reset_baseline(if in_time {
@@ -145,7 +147,14 @@ fn baseline_reset_discards_earlier_requests_only_if_before_deadline() {
 fn skips_last_scrape_if_first_scrape_failed() {
     let (address, scrapes) = fake_instance(10, &[1, 2, 3, 4]);
     let mode = ServerMetrics::BeforeAndAfter { explicit: false };
-    let mut observer = Observer::start(&target(vec![address]), false, mode, &[]).unwrap();
+    let mut observer = Observer::start(
+        &target(vec![address]),
+        false,
+        mode,
+        &[],
+        &Shutdown::default(),
+    )
+    .unwrap();
     observer.wait_until_ready();
     let observations = observer.finish(&StopSignal::new());
     // The first scrape makes four attempts, because another instance behind the address might respond.
@@ -174,7 +183,8 @@ fn merging_intervals_preserves_totals() {
 fn observe_two_instances(failing: &'static [u64]) -> Observations {
     let addresses = vec![fake_instance(10, &[]).0, fake_instance(20, failing).0];
     let mode = ServerMetrics::BeforeAndAfter { explicit: false };
-    let observer = Observer::start(&target(addresses), false, mode, &[]).unwrap();
+    let observer =
+        Observer::start(&target(addresses), false, mode, &[], &Shutdown::default()).unwrap();
     observer.finish(&StopSignal::new())
 }
 

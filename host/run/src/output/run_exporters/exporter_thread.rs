@@ -7,17 +7,17 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use kperf_formats::report_names::FindingCode;
-use kperf_process::{blocking_runtime::BlockingRuntime, shutdown, terminal};
+use kperf_process::{blocking_runtime::BlockingRuntime, shutdown::Shutdown, terminal};
 use kperf_report as report;
 use kperf_results::{interval_buffer::Intervals, names::code};
 use kperf_runtime::{BeginContext, Exporter, Reports};
 use tokio::sync::mpsc;
 
-use super::{
-    ExportResult, ExportTarget, Message, add_failed_output, missing_reports::mark_reported,
-    save_fallback_report,
+use super::{ExportResult, ExportTarget, Message, add_failed_output, save_fallback_report};
+use crate::{
+    Invocation,
+    output::sink::{Destination, ExporterSink, is_job_summary},
 };
-use crate::output::sink::{Destination, ExporterSink, is_job_summary};
 
 /// Total time that deliveries to URLs may take after a signal.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
@@ -32,6 +32,7 @@ pub(super) fn run(
     labels: &[(String, String)],
     started: &std::sync::mpsc::Sender<anyhow::Result<Vec<String>>>,
     inbox: mpsc::UnboundedReceiver<Message>,
+    invocation: &Invocation,
 ) -> ExportResult {
     let mut checkpointed = outputs.clone();
     checkpointed.retain(ExportTarget::supports_checkpoints);
@@ -40,10 +41,10 @@ pub(super) fn run(
             let mut exporters = Vec::with_capacity(outputs.len());
             for output in outputs {
                 // An exporter that rejects the run must not receive an empty report instead.
-                let exporter = OpenExporter::open(output.clone(), run_id, labels)
+                let exporter = OpenExporter::open(output.clone(), run_id, labels, invocation)
                     .await
                     .inspect_err(|_| {
-                        mark_reported(&output);
+                        invocation.reported_outputs.insert(&output);
                     })?;
                 exporter.warn_if_unreachable().await;
                 exporters.push(exporter);
@@ -59,7 +60,7 @@ pub(super) fn run(
                 .flat_map(|open| open.target.config_warnings(&open.exporter))
                 .inspect(|warning| terminal::warn(warning));
             started.send(Ok(warnings.collect())).ok();
-            runtime.block_on(serve(exporters, &checkpointed, inbox))
+            runtime.block_on(serve(exporters, &checkpointed, inbox, invocation))
         }
         Err(error) => {
             started.send(Err(error)).ok();
@@ -73,6 +74,7 @@ struct OpenExporter {
     exporter: Exporter,
     sinks: Arc<ExporterSink>,
     is_remote: bool,
+    shutdown: Shutdown,
     /// True after a call was cancelled, which leaves the exporter's instance unusable.
     is_cancelled: bool,
     failure: Option<String>,
@@ -83,6 +85,7 @@ impl OpenExporter {
         output: ExportTarget,
         run_id: &str,
         labels: &[(String, String)],
+        invocation: &Invocation,
     ) -> anyhow::Result<Self> {
         let facts = labels
             .iter()
@@ -96,7 +99,8 @@ impl OpenExporter {
             holds_warnings: true,
         };
         let is_remote = matches!(output.destination, Destination::Http(_));
-        let mut sinks = ExporterSink::new(output.destination.clone());
+        let mut sinks = ExporterSink::new(output.destination.clone())
+            .with_server_warnings(invocation.server_warnings.clone());
         if !output.plugin.is_trusted() {
             sinks = sinks.untrusted(run_id);
         }
@@ -109,6 +113,7 @@ impl OpenExporter {
         Ok(Self {
             is_remote,
             is_cancelled: false,
+            shutdown: invocation.shutdown.clone(),
             target: output,
             exporter,
             sinks,
@@ -131,7 +136,7 @@ impl OpenExporter {
         }
         let sent = self.exporter.intervals(batch);
         let sent = if self.is_remote {
-            shutdown::with_grace(INTERVALS_GRACE, sent).await
+            self.shutdown.with_grace(INTERVALS_GRACE, sent).await
         } else {
             Some(sent.await)
         };
@@ -166,6 +171,7 @@ async fn serve(
     mut exporters: Vec<OpenExporter>,
     checkpointed: &[ExportTarget],
     mut inbox: mpsc::UnboundedReceiver<Message>,
+    invocation: &Invocation,
 ) -> ExportResult {
     let mut intervals = Intervals::default();
     let mut count = 0;
@@ -194,7 +200,7 @@ async fn serve(
                 if report.intervals.is_empty() {
                     report.intervals = intervals.clone().into_sorted();
                 }
-                if let Err(error) = write_checkpoint(checkpointed, *report).await {
+                if let Err(error) = write_checkpoint(checkpointed, *report, invocation).await {
                     // If the failure persists, it is reported with the final report.
                     tracing::debug!("cannot save a provisional report: {error:#}");
                 }
@@ -204,7 +210,7 @@ async fn serve(
                     report.intervals = intervals.into_sorted();
                 }
                 let reports = std::iter::once(*report).chain(runs);
-                return finish(exporters, reports.collect()).await;
+                return finish(exporters, reports.collect(), invocation).await;
             }
             Some(Message::Interval(_)) | None => {}
         }
@@ -213,12 +219,16 @@ async fn serve(
     ExportResult::default()
 }
 
-async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> anyhow::Result<()> {
+async fn write_checkpoint(
+    outputs: &[ExportTarget],
+    report: report::Report,
+    invocation: &Invocation,
+) -> anyhow::Result<()> {
     let run_id = report.run_id.clone();
     let reports = Arc::new(Reports::new(vec![report])?);
     let mut result = Ok(());
     for output in outputs {
-        result = result.and(rewrite(output, &run_id, &reports).await);
+        result = result.and(rewrite(output, &run_id, &reports, invocation).await);
     }
     result
 }
@@ -227,9 +237,10 @@ async fn rewrite(
     output: &ExportTarget,
     run_id: &str,
     reports: &Arc<Reports>,
+    invocation: &Invocation,
 ) -> anyhow::Result<()> {
     anyhow::ensure!(output.is_rewritable(), "it cannot be written twice");
-    write_once(output, run_id, &[], reports).await
+    write_once(output, run_id, &[], reports, invocation).await
 }
 
 /// Uses a new instance of the exporter, because an instance finishes only once.
@@ -238,8 +249,9 @@ pub(super) async fn write_once(
     run_id: &str,
     labels: &[(String, String)],
     reports: &Arc<Reports>,
+    invocation: &Invocation,
 ) -> anyhow::Result<()> {
-    let exporter = OpenExporter::open(output.clone(), run_id, labels).await?;
+    let exporter = OpenExporter::open(output.clone(), run_id, labels, invocation).await?;
     exporter.finish(reports).await.map_err(anyhow::Error::msg)
 }
 
@@ -281,9 +293,13 @@ fn write_order(output: &OpenExporter) -> u8 {
     }
 }
 
-async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) -> ExportResult {
+async fn finish(
+    mut exporters: Vec<OpenExporter>,
+    reports: Vec<report::Report>,
+    invocation: &Invocation,
+) -> ExportResult {
     for output in &exporters {
-        mark_reported(&output.target);
+        invocation.reported_outputs.insert(&output.target);
     }
     let run_id = reports.first().map(|report| report.run_id.clone());
     let mut plugins = exporters.iter().map(|output| &output.target.plugin);
@@ -310,7 +326,10 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
             &redacted
         };
         let finished = if output.is_remote {
-            let finished = shutdown::with_grace(grace, output.finish(own)).await;
+            let finished = invocation
+                .shutdown
+                .with_grace(grace, output.finish(own))
+                .await;
             finished.unwrap_or_else(|| Err(CANCELLED.to_owned()))
         } else {
             output.finish(own).await
@@ -338,7 +357,7 @@ async fn finish(mut exporters: Vec<OpenExporter>, reports: Vec<report::Report>) 
     let (run_id, mut warnings) = (run_id.unwrap_or_default(), Vec::new());
     for (output, shown_failures) in written {
         if let Some((failed, _)) = failures.get(shown_failures)
-            && let Err(error) = rewrite(&output, &run_id, &reports).await
+            && let Err(error) = rewrite(&output, &run_id, &reports, invocation).await
         {
             let name = output.name;
             warnings.push(format!(

@@ -12,7 +12,7 @@ use kperf_cluster::{
     TargetSource,
     api::{Cluster, PatchType, retry_idempotent},
 };
-use kperf_engine::StopSignal;
+use kperf_engine::{StopSignal, warning_header::SharedWarnings};
 use kperf_process::blocking_runtime::BlockingRuntime;
 use kperf_runtime::{Failure, OpenFile, failure};
 use serde_json::{Value, json};
@@ -45,18 +45,19 @@ impl ConfigMapKey {
 
     /// Removes the output of an earlier run, which could be mistaken for the output of a run that is killed. This also
     /// checks that the ConfigMap can be patched.
-    pub fn clear(&self) -> Result<(), Failure> {
-        self.patch(&json!({"binaryData": {&self.key: null}}))
+    pub fn clear(&self, warnings: &SharedWarnings) -> Result<(), Failure> {
+        self.patch(&json!({"binaryData": {&self.key: null}}), warnings)
     }
 
-    fn patch(&self, patch: &Value) -> Result<(), Failure> {
+    fn patch(&self, patch: &Value, warnings: &SharedWarnings) -> Result<(), Failure> {
         let send = async || -> anyhow::Result<()> {
             let resolved = kperf_cluster::resolve(&TargetSource::InCluster).await;
-            let resolved =
+            let mut resolved =
                 resolved.map_err(|error| match std::env::var_os("KUBERNETES_SERVICE_HOST") {
                     Some(_) => error.into(),
                     None => anyhow!("this process is not running in a pod"),
                 })?;
+            resolved.target.warnings = warnings.clone();
             let cluster = Cluster::new(&resolved.target)?;
             let (namespace, name) = (&resolved.namespace, &self.name);
             retry_idempotent(&StopSignal::new(), || async {
@@ -95,14 +96,20 @@ pub(super) struct ConfigMapFile {
     destination: ConfigMapKey,
     encoder: GzEncoder<Vec<u8>>,
     policy: Arc<WritePolicy>,
+    warnings: SharedWarnings,
 }
 
 impl ConfigMapFile {
-    pub(super) fn new(destination: &ConfigMapKey, policy: &Arc<WritePolicy>) -> Self {
+    pub(super) fn new(
+        destination: &ConfigMapKey,
+        policy: &Arc<WritePolicy>,
+        warnings: &SharedWarnings,
+    ) -> Self {
         Self {
             destination: destination.clone(),
             encoder: GzEncoder::new(Vec::new(), Compression::default()),
             policy: Arc::clone(policy),
+            warnings: warnings.clone(),
         }
     }
 
@@ -132,7 +139,7 @@ impl OpenFile for ConfigMapFile {
         self.check_size()?;
         let value = STANDARD.encode(self.encoder.get_ref());
         let patch = json!({"binaryData": {&self.destination.key: value}});
-        self.destination.patch(&patch)
+        self.destination.patch(&patch, &self.warnings)
     }
 }
 
@@ -161,7 +168,11 @@ mod tests {
     #[test]
     fn rejects_output_that_is_too_large_after_compression() {
         let destination = ConfigMapKey::parse("results/a.gz").unwrap();
-        let mut file = Box::new(ConfigMapFile::new(&destination, &Arc::default()));
+        let mut file = Box::new(ConfigMapFile::new(
+            &destination,
+            &Arc::default(),
+            &SharedWarnings::default(),
+        ));
         for _ in 0..2 {
             file.write(&vec![b' '; MAX_BYTES + 1]).unwrap();
         }

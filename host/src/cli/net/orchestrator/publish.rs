@@ -8,7 +8,7 @@ use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
-use kperf_run::target;
+use kperf_run::{Invocation, target};
 use kperf_text::flag;
 
 use crate::cli::TargetArgs;
@@ -18,6 +18,7 @@ pub(super) fn start(
     destination: &StoreLocation,
     allow_protected_context: bool,
     runtime: &BlockingRuntime,
+    invocation: &Invocation,
 ) -> Result<ProgressPublisher, ExitError> {
     let StoreLocation::Cluster { namespace, group } = destination else {
         bail_usage!(
@@ -30,7 +31,7 @@ pub(super) fn start(
         allow_protected_context,
         ..TargetArgs::default()
     };
-    let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?)?;
+    let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?, invocation)?;
     let cluster = resolved.cluster(runtime).or_exit(Exit::Target)?;
     // Use a separate stop signal, so that an interrupted run still publishes its partial results.
     let store = ClusterStore::new(cluster, namespace, group, StopSignal::new());

@@ -9,7 +9,7 @@ use kperf_run::{
     Run,
     job::{Job, Mode},
     output::live_progress::LiveView,
-    target::{self, RunTarget, TargetChoice},
+    target::{RunTarget, TargetChoice},
 };
 use kperf_runtime::benchmark::BenchmarkHost;
 use serde_json::Value;
@@ -70,7 +70,7 @@ pub fn validate_silently(
     let own_target = job.target.clone();
     let mut dry_run = |choice| {
         job.target = choice;
-        silent_dry_run(&job, benchmark, &target::resolve(&job.target)?, live)
+        silent_dry_run(&job, benchmark, &job.resolve_target()?, live)
     };
     let mut declared = dry_run(TargetChoice::Sim(Box::default()).with_simulator_addons())?;
     // A template may be valid only for the run's own target, for example with its number of nodes.

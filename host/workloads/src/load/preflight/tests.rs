@@ -1,4 +1,7 @@
-use kperf_run::target::{TargetChoice, resolve};
+use kperf_run::{
+    Invocation,
+    target::{TargetChoice, resolve},
+};
 use kperf_sim::SimConfig;
 use serde_json::json;
 
@@ -10,7 +13,7 @@ fn reports_only_missing_objects_and_resources() {
         seed_objects: "nodes=1,namespaces=1,pods=1,configmaps=1".parse().unwrap(),
         ..SimConfig::default()
     };
-    let target = resolve(&TargetChoice::Sim(Box::new(config))).unwrap();
+    let target = resolve(&TargetChoice::Sim(Box::new(config)), &Invocation::default()).unwrap();
     let runtime = BlockingRuntime::new().unwrap();
     let cluster = target.cluster(&runtime).unwrap();
     let version = |name, is_stored| {
