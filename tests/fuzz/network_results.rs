@@ -15,7 +15,13 @@ fuzz_target!(|bytes: &[u8]| {
         .expect("an empty list of thresholds should be valid");
     let facts = run_facts("run".to_owned(), SystemTime::UNIX_EPOCH, None, "a file");
     let _ = (
-        conclude(&facts, &file.to_run(), &criteria, false),
+        conclude(
+            &facts,
+            &file.to_run(),
+            &criteria,
+            false,
+            &Default::default(),
+        ),
         file.is_foreign(),
     );
 });
