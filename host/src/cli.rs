@@ -210,9 +210,9 @@ pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError
         cli.verbose = cli.verbose.saturating_add(args.verbosity());
         cli.plain |= args.is_plain();
     }
-    logging::init(cli.verbose, cli.plain);
+    logging::init(cli.verbose, cli.plain, &invocation.warnings);
     kperf_process::terminal::init(cli.verbose > 0, cli.plain);
-    let live = LiveView::new(cli.plain);
+    let live = LiveView::new(cli.plain, &invocation.warnings);
     if cli.command.may_run_test() {
         signals::start_listener(invocation);
     }

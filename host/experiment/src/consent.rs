@@ -37,9 +37,11 @@ impl Experiment<'_> {
         }
         let mut variants = self.variants.iter();
         let has_commands = variants.any(|variant| variant.commands().next().is_some());
-        Ok(match changes.confirm(stop)? {
-            Consent::Unneeded if has_commands => Consent::Pending,
-            consent => consent,
-        })
+        Ok(
+            match changes.confirm(stop, &self.base.invocation.warnings)? {
+                Consent::Unneeded if has_commands => Consent::Pending,
+                consent => consent,
+            },
+        )
     }
 }

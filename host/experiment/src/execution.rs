@@ -435,7 +435,10 @@ impl<'a> Execution<'a> {
                 .print_message(&format!("run {}: retrying the export", index + 1));
             let exporters =
                 Exporters::start(self.outputs_of(run), &report.run_id, self.invocation)?;
-            if exporters.finish(*report).print_failures() {
+            if exporters
+                .finish(*report)
+                .print_failures(&self.invocation.warnings)
+            {
                 self.directory
                     .update(index, |state| state.pending_export = false)?;
             }

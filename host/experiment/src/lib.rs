@@ -242,7 +242,11 @@ impl<'a> Experiment<'a> {
             review.extend(ignored_settings(&run_outputs)?);
         }
         review.finish().or_exit(Exit::Usage)?;
-        let output_warnings = [check_outputs(&outputs)?, check_outputs(&run_outputs)?].concat();
+        let output_warnings = [
+            check_outputs(&outputs, &invocation.warnings)?,
+            check_outputs(&run_outputs, &invocation.warnings)?,
+        ]
+        .concat();
         let tracked = (self.base.mode == Mode::Execute).then(|| {
             earlier_reports::track(
                 invocation,

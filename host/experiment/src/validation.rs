@@ -186,13 +186,7 @@ impl Experiment<'_> {
             }
             live.print_message(&heading);
             let previewed = filter
-                .apply(|| {
-                    kperf_plan::run(
-                        &self.request(variant)?,
-                        None,
-                        LiveView::new(live.is_plain()),
-                    )
-                })
+                .apply(|| kperf_plan::run(&self.request(variant)?, None, live.detached()))
                 .and_then(|exit| match exit {
                     Exit::Success => Ok(()),
                     exit => Err(anyhow!("the dry run failed")).or_exit(exit),

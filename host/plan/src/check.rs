@@ -65,7 +65,7 @@ impl Resolver<'_> {
             .as_deref()
             .map(describe_skipped_writes);
         if let Some(message) = &skipped_writes {
-            terminal::warn(message);
+            request.invocation.warnings.warn(message);
             check.remove_writes();
         }
         request.namespace = permissions.namespace;

@@ -37,7 +37,7 @@ pub fn validate(
         Exit::Success => Ok(()),
         exit => Err(anyhow!("invalid {name}: the dry run failed")).or_exit(exit),
     };
-    let dry_run_view = LiveView::new(live.is_plain());
+    let dry_run_view = live.detached();
     match &kind {
         FileKind::Profile => resolver.validate_profile(file, show),
         FileKind::RunnerGroup => resolver.validate_runner_group(file),

@@ -17,7 +17,6 @@
 )]
 
 use std::{
-    collections::BTreeSet,
     fmt,
     fs::{File, Metadata},
     io::{self, IsTerminal as _, Write as _},
@@ -25,12 +24,10 @@ use std::{
         fd::{AsFd as _, BorrowedFd},
         unix::fs::{FileTypeExt as _, MetadataExt as _},
     },
-    sync::{Mutex, PoisonError},
 };
 
 use anyhow::Context as _;
 use kperf_engine::request::redaction::redact_output;
-use kperf_report::Severity;
 use kperf_results::terminal_summary::{Style, quote_keywords};
 use kperf_text as text;
 use nix::libc;
@@ -41,10 +38,10 @@ use crate::exit_code::{Exit, ExitError, OrExit as _};
 pub mod did_you_mean;
 pub mod full_screen;
 pub mod line_filter;
-pub mod recorded_warnings;
 pub mod slow_step;
 mod state;
 pub mod summary;
+pub mod warnings;
 
 /// Applies the global flags to all summaries and spinners.
 pub fn init(verbose: bool, plain: bool) {
@@ -71,35 +68,6 @@ pub fn is_stderr_terminal() -> bool {
 pub fn print_message(text: impl fmt::Display) {
     let text = line_filter::filter(format_message(&text.to_string()) + "\n");
     write(text.as_bytes()).ok();
-}
-
-/// Prints a warning on standard error, unless it was printed before.
-pub fn warn(text: impl fmt::Display) {
-    // The line filter never omits a warning.
-    warn_with(text, |line| {
-        write((format_message(line) + "\n").as_bytes()).ok();
-    });
-}
-
-/// Like [`warn`], with another way to print the line.
-pub fn warn_with(text: impl fmt::Display, print: impl FnOnce(&str)) {
-    let text = text.to_string();
-    recorded_warnings::add(&text);
-    if register_warning(&text) {
-        print(&format!("{}: {text}", Severity::Warning));
-    }
-}
-
-/// Returns false if the warning was registered before.
-pub fn register_warning(text: &str) -> bool {
-    const MAX_REGISTERED: usize = 1000;
-    static REGISTERED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut registered = REGISTERED.lock().unwrap_or_else(PoisonError::into_inner);
-    if registered.len() < MAX_REGISTERED {
-        registered.insert(text.to_owned())
-    } else {
-        !registered.contains(text)
-    }
 }
 
 /// Writes to standard error. In full-screen mode, the text is buffered until that mode ends.

@@ -17,7 +17,7 @@ use super::{
     Run,
     workload::{ActiveRun, RunState},
 };
-use crate::output::live_progress::LiveView;
+use crate::output::live_progress::{LiveView, StepProgress};
 
 /// Most cleanups end before their progress is first shown.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
@@ -241,7 +241,7 @@ pub async fn with_progress<F: Future>(
     }));
     let show_status = async {
         tokio::time::sleep(PROGRESS_DELAY).await;
-        let view = LiveView::new(is_plain).step_progress();
+        let view = StepProgress::new(is_plain);
         let (mut shown, mut seconds_left) = (String::new(), 0);
         loop {
             let current = status.borrow().clone();

@@ -103,7 +103,7 @@ impl Run {
             let mut report = to_provisional(saved, &thresholds, pending, &invocation);
             let message = format!("a third signal ended the run without waiting for {pending}");
             report.answer = Answer::new(Outcome::Interrupted, message);
-            let summary = Summary::from_report(&report, on_stderr);
+            let summary = Summary::from_report(&report, on_stderr, &invocation.warnings);
             if let Some(writer) = last_writer {
                 writer.write(report);
             }
@@ -177,7 +177,7 @@ impl Run {
             let is_interrupted = invocation.shutdown.is_requested()
                 && (exit == Exit::Interrupted || !report.is_completed());
             let export_result = self.exporters.finish(report);
-            let is_exported = export_result.print_failures();
+            let is_exported = export_result.print_failures(&invocation.warnings);
             supervisor.on_finish(RunOutcome {
                 run_id: self.id,
                 message,
@@ -266,7 +266,7 @@ pub fn print_and_export(
     on_stderr: bool,
     invocation: &Invocation,
 ) -> Exit {
-    let summary = Summary::from_report(&report, on_stderr);
+    let summary = Summary::from_report(&report, on_stderr, &invocation.warnings);
     exit.with_outputs(export(report, summary, exporters, invocation))
 }
 
@@ -281,5 +281,5 @@ pub fn export(
     let export_result = exporters.finish(report);
     let is_printed = invocation.summaries.print(summary);
     export_result.print_written_paths();
-    export_result.print_failures() && is_printed
+    export_result.print_failures(&invocation.warnings) && is_printed
 }

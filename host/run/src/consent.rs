@@ -11,7 +11,7 @@ use kperf_engine::StopSignal;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal::{self, print_message, warn},
+    terminal::{self, print_message, warnings::WarningPrinter},
 };
 use tokio::sync::oneshot;
 
@@ -99,7 +99,11 @@ impl ForeignChanges {
     }
 
     /// Lists the changes and prompts the user, unless there are none.
-    pub fn confirm(self, stop: &StopSignal) -> Result<Consent, ExitError> {
+    pub fn confirm(
+        self,
+        stop: &StopSignal,
+        warnings: &WarningPrinter,
+    ) -> Result<Consent, ExitError> {
         if stop.is_stopped() {
             return Err(aborted());
         }
@@ -110,10 +114,10 @@ impl ForeignChanges {
             });
         }
         if !self.objects.is_empty() {
-            print_objects(&Vec::from_iter(self.objects));
+            print_objects(&Vec::from_iter(self.objects), warnings);
         }
         if self.has_unknown_targets {
-            warn(UNKNOWN_OBJECTS);
+            warnings.warn(UNKNOWN_OBJECTS);
         }
         print_caveats(&self.notes);
         if !std::io::stdin().is_terminal() || !terminal::is_stderr_terminal() {

@@ -68,7 +68,7 @@ fn check<W: Preflight>(
     let target = target::resolve(choice, invocation)?;
     for (job, workload) in plans.iter_mut() {
         workload.check(job, &target)?;
-        preview::control_plane::locate(&mut job.observe, &target, stop)?;
+        preview::control_plane::locate(&mut job.observe, &target, stop, &invocation.warnings)?;
     }
     if choice.consent() == Consent::Pending {
         let mut changes = ForeignChanges::default();
@@ -76,7 +76,7 @@ fn check<W: Preflight>(
             let writes = workload.writes(job, &target, live)?;
             changes.add(&writes, &job.setup, &target, stop)?;
         }
-        let consent = changes.confirm(stop)?;
+        let consent = changes.confirm(stop, &invocation.warnings)?;
         for (job, _) in plans {
             job.set_consent(consent);
         }

@@ -7,7 +7,7 @@ use kperf_input::plugins::PluginLoader;
 use kperf_process::{
     exit_code::{Exit, ExitError},
     shutdown::Shutdown,
-    terminal::{print_message, summary::Summaries},
+    terminal::{print_message, summary::Summaries, warnings::WarningPrinter},
 };
 use parking_lot::Mutex;
 
@@ -24,8 +24,8 @@ use crate::{
 /// Each field is a handle, so clones are cheap and share their state. Code that needs one part takes only that handle.
 #[derive(Clone, Default)]
 pub struct Invocation {
+    pub warnings: WarningPrinter,
     pub plugins: PluginLoader,
-
     pub shutdown: Shutdown,
     pub exit_hooks: ExitHooks,
     pub summaries: Summaries,
@@ -64,8 +64,10 @@ impl Invocation {
     /// Unlike the default, finds the user's installed plugins.
     #[must_use]
     pub fn from_environment() -> Self {
+        let warnings = WarningPrinter::default();
         Self {
-            plugins: PluginLoader::from_environment(),
+            plugins: PluginLoader::from_environment(warnings.clone()),
+            warnings,
             ..Self::default()
         }
     }

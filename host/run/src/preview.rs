@@ -26,7 +26,7 @@ use kperf_pods::runner_group;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal::{print_message, warn},
+    terminal::{print_message, warnings::WarningPrinter},
 };
 
 use super::{
@@ -106,7 +106,8 @@ pub(super) fn dry_run<W: Preflight>(
 ) -> Result<FinishedRun, ExitError> {
     let mut finished = FinishedRun::default();
     for (job, workload) in plans {
-        check_outputs(&job.outputs)?;
+        let warnings = &job.invocation.warnings.clone();
+        check_outputs(&job.outputs, warnings)?;
         let cleanup = describe_cleanup(&job);
         let dry_run = workload.dry_run(job, live)?;
         finished.exit = finished.exit.combine(dry_run.exit);
@@ -127,13 +128,13 @@ pub(super) fn dry_run<W: Preflight>(
             cleanup
         });
         plan.setup.add_intents(&mut plan.intents);
-        components::print_components(&mut plan)?;
+        components::print_components(&mut plan, warnings)?;
         let preview = plan
             .cluster
             .as_ref()
-            .map(|cluster| Preview::query(cluster, &plan));
+            .map(|cluster| Preview::query(cluster, &plan, warnings));
         let preview = preview.transpose()?;
-        print_dry_run(preview.as_ref(), &plan.intents);
+        print_dry_run(preview.as_ref(), &plan.intents, warnings);
         if let Some(cluster) = &plan.cluster
             && preview.is_some_and(|preview| preview.lacks_permissions())
         {
@@ -191,7 +192,7 @@ fn is_missing_target(error: &ExitError) -> bool {
 fn resolve_and_probe(job: &Job) -> Result<RunTarget, ExitError> {
     let target = job.resolve_target()?;
     for warning in &target.warnings {
-        warn(warning);
+        job.invocation.warnings.warn(warning);
     }
     probe(&target)?;
     Ok(target)
@@ -230,7 +231,11 @@ impl Preview {
         (self.missing_permissions.as_ref()).is_ok_and(|missing| !missing.is_empty())
     }
 
-    fn query(target: &RunTarget, plan: &Plan) -> Result<Self, ExitError> {
+    fn query(
+        target: &RunTarget,
+        plan: &Plan,
+        warnings: &WarningPrinter,
+    ) -> Result<Self, ExitError> {
         let Plan {
             intents,
             setup,
@@ -242,7 +247,7 @@ impl Preview {
             inspector.affected_objects(intents).await
         })?;
         let conflicts = inspect(target, stop, async |inspector| {
-            components::check_accounts(components, setup, inspector).await;
+            components::check_accounts(components, setup, inspector, warnings).await;
             setup.find_conflicts(inspector).await
         })?;
         let exceeded_quotas = inspect(target, stop, async |inspector| {
@@ -274,7 +279,7 @@ impl Preview {
 }
 
 /// Prints the final part of a dry run. `preview` is `None` if no cluster was queried.
-fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
+fn print_dry_run(preview: Option<&Preview>, intents: &Intents, warnings: &WarningPrinter) {
     let Some(preview) = preview else {
         print_message(
             "dry run: no cluster was queried, so existing objects and permissions were not checked",
@@ -283,33 +288,33 @@ fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
     };
     print_message(format_args!("dry run: queried {}", preview.target));
     if !preview.objects.is_empty() {
-        print_objects(&preview.objects);
+        print_objects(&preview.objects, warnings);
     } else if intents.has_failed() {
-        warn(UNKNOWN_OBJECTS);
+        warnings.warn(UNKNOWN_OBJECTS);
     } else {
         print_message("found no existing object that the run would modify or delete");
     }
     if !preview.conflicts.is_empty() {
-        warn(format_conflicts(preview.conflicts.clone()));
+        warnings.warn(format_conflicts(preview.conflicts.clone()));
     }
     if !preview.exceeded_quotas.is_empty() {
-        warn(format_list(
+        warnings.warn(format_list(
             "a ResourceQuota is too small, unless the run deletes objects in between; reduce the objects, or raise the quota:",
             truncated(preview.exceeded_quotas.clone(), MAX_CAVEATS),
         ));
     }
     match &preview.missing_permissions {
         Ok(_) if intents.is_empty() => {
-            warn(
+            warnings.warn(
                 "RBAC permissions were not checked: the dry run could not determine which API requests the run would send",
             );
         }
         Ok(missing) if missing.is_empty() => print_message("found no missing RBAC permission"),
-        Ok(missing) => warn(format_list(
+        Ok(missing) => warnings.warn(format_list(
             "missing RBAC permissions:",
             truncated(missing.clone(), MAX_PERMISSIONS),
         )),
-        Err(reason) => warn(format_args!("RBAC permissions were not checked: {reason}")),
+        Err(reason) => warnings.warn(format_args!("RBAC permissions were not checked: {reason}")),
     }
     if !preview.missing_optional.is_empty() {
         print_message(format_list(
@@ -350,7 +355,7 @@ pub(super) fn aborted() -> ExitError {
     Exit::Interrupted.with_error(anyhow!("aborted before the run; nothing was changed"))
 }
 
-pub(super) fn print_objects(objects: &[AffectedObject]) {
+pub(super) fn print_objects(objects: &[AffectedObject], warnings: &WarningPrinter) {
     let mut lines: Vec<String> = objects.iter().take(MAX_OBJECTS).map(describe).collect();
     let mut omitted: BTreeMap<(Effect, &str), u64> = BTreeMap::new();
     for object in objects.iter().skip(MAX_OBJECTS) {
@@ -380,7 +385,7 @@ pub(super) fn print_objects(objects: &[AffectedObject]) {
         if is_certain { "" } else { "up to " },
         kperf_text::count(objects.len(), "existing object")
     );
-    warn(format_list(&heading, lines));
+    warnings.warn(format_list(&heading, lines));
     if objects.iter().any(|object| object.effect == Effect::Delete) {
         print_message(
             "note: the garbage collector also deletes the dependents of these objects, and the list may lack some of them",

@@ -6,7 +6,6 @@ use kperf_engine::{
     request::redaction::redact_server_text,
     warning_header::{MAX_WARNINGS, Warnings},
 };
-use kperf_process::terminal;
 use kperf_report::{Finding, Report};
 use kperf_results::names::code;
 
@@ -41,7 +40,7 @@ pub(super) fn print_pending(invocation: &Invocation, live: &LiveView) {
 /// Prints the warnings of a command that ends without a report.
 pub fn print_unreported(invocation: &Invocation) {
     let warnings = mem::take(&mut *invocation.server_warnings.lock());
-    messages(&warnings).into_iter().for_each(terminal::warn);
+    invocation.warnings.warn_all(messages(&warnings));
 }
 
 fn messages(warnings: &Warnings) -> Vec<String> {

@@ -16,7 +16,7 @@ pub fn connect(
     runtime: BlockingRuntime,
     invocation: &Invocation,
 ) -> Result<ClusterConnection, ExitError> {
-    let choice = args.choice().or_exit(Exit::Usage)?;
+    let choice = args.choice(&invocation.warnings).or_exit(Exit::Usage)?;
     ClusterConnection::open(&choice, runtime, invocation)
 }
 

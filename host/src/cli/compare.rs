@@ -205,7 +205,9 @@ fn finish(
         invocation,
         live,
     );
-    let is_delivered = exports.finish_comparison(report, runs).print_failures();
+    let is_delivered = exports
+        .finish_comparison(report, runs)
+        .print_failures(&invocation.warnings);
     Ok(Exit::from(view.outcome).with_outputs(is_printed && is_delivered))
 }
 

@@ -103,7 +103,10 @@ fn run_pod(
         name: args.name,
         node: args.node,
         parent: args.parent,
-        target: args.target.choice().or_exit(Exit::Usage)?,
+        target: args
+            .target
+            .choice(&invocation.warnings)
+            .or_exit(Exit::Usage)?,
         load,
     };
     let exit = runner_process::run(runner, live);

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use kperf_engine::request::redaction::redact_output;
-use kperf_process::terminal::{self, has_colours};
+use kperf_process::terminal::{self, has_colours, warnings::WarningPrinter};
 use kperf_report::Severity;
 use kperf_results::terminal_summary::quote_keywords;
 use kperf_text as text;
@@ -20,7 +20,7 @@ use tracing_subscriber::{
 };
 
 /// Initialises logging. `RUST_LOG` overrides `-v`. Field values are sanitised, because they may contain untrusted text.
-pub(super) fn init(verbose: u8, plain: bool) {
+pub(super) fn init(verbose: u8, plain: bool, printer: &WarningPrinter) {
     // Plugins log under the target `plugin`.
     let with_own_targets = |base: Targets, level: LevelFilter| {
         base.with_target("kperf_", level)
@@ -57,20 +57,20 @@ pub(super) fn init(verbose: u8, plain: bool) {
         builder
             .event_format(MessageFormat)
             .finish()
-            .with(DistinctWarnings)
+            .with(DistinctWarnings(printer.clone()))
             .with(from_flag)
             .init();
     } else {
         builder
             .finish()
-            .with(DistinctWarnings)
+            .with(DistinctWarnings(printer.clone()))
             .with(filter.unwrap_or(from_flag))
             .init();
     }
 }
 
 /// Drops a warning that was logged before. For example, kube warns about every connection without TLS verification.
-struct DistinctWarnings;
+struct DistinctWarnings(WarningPrinter);
 
 impl<S: Subscriber> Layer<S> for DistinctWarnings {
     fn event_enabled(&self, event: &Event<'_>, _: Context<'_, S>) -> bool {
@@ -80,7 +80,7 @@ impl<S: Subscriber> Layer<S> for DistinctWarnings {
         }
         let mut values = Vec::new();
         event.record(&mut |_: &Field, value: &dyn fmt::Debug| values.push(format!("{value:?}")));
-        terminal::register_warning(&values.join(" "))
+        self.0.register(&values.join(" "))
     }
 }
 

@@ -80,7 +80,10 @@ impl CommonArgs {
                 Mode::Execute
             },
             target: TargetRequest {
-                choice: self.target.choice().map_err(|error| format!("{error:#}")),
+                choice: self
+                    .target
+                    .choice(&invocation.warnings)
+                    .map_err(|error| format!("{error:#}")),
                 is_explicit: self.target.is_explicit(),
             },
             search: None,
@@ -102,7 +105,9 @@ impl CommonArgs {
             thresholds: self.thresholds.parse()?,
             failure_limit: FailureLimit::LOADS,
             is_kperf_command: false,
-            placement: self.placement.placement(&self.target)?,
+            placement: self
+                .placement
+                .placement(&self.target, &invocation.warnings)?,
             runners: None,
             pools: PoolPlacement::default(),
             server: self.server.scrape_schedule()?,

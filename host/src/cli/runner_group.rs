@@ -88,7 +88,13 @@ pub struct LocationArgs {
 
 impl LocationArgs {
     fn connect(&self, invocation: &Invocation) -> Result<ClusterConnection, ExitError> {
-        connect(&self.target.choice().or_exit(Exit::Usage)?, invocation)
+        connect(
+            &self
+                .target
+                .choice(&invocation.warnings)
+                .or_exit(Exit::Usage)?,
+            invocation,
+        )
     }
 }
 

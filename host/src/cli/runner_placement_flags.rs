@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use kperf_pods::runner_group::{FlowControl, NAMESPACE};
-use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
+    terminal::warnings::WarningPrinter,
+};
 use kperf_workloads::runner_group::Placement;
 use serde_json::Value;
 
@@ -41,12 +44,16 @@ pub struct RunnersArgs {
 
 impl RunnersArgs {
     /// Returns where the runners run. `None` means that this process generates the load.
-    pub fn placement(&self, target: &TargetArgs) -> Result<Option<Placement>, ExitError> {
+    pub fn placement(
+        &self,
+        target: &TargetArgs,
+        warnings: &WarningPrinter,
+    ) -> Result<Option<Placement>, ExitError> {
         if let Some(problem) = self.flag_conflict(target) {
             bail_usage!(problem);
         }
         if self.local {
-            let target = Arc::new(target.for_local_runners()?);
+            let target = Arc::new(target.for_local_runners(warnings)?);
             return Ok(Some(Placement::Local(target)));
         }
         let resources = self.resources.to_overrides();

@@ -13,7 +13,7 @@ use clap::{
 use kperf_cluster::{ServerFlags, TargetSource};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal::warn,
+    terminal::warnings::WarningPrinter,
 };
 use kperf_run::{
     consent::Consent,
@@ -128,9 +128,9 @@ impl TargetArgs {
     }
 
     /// Returns the selected target. Warns once if a token was passed on the command line.
-    pub fn choice(&self) -> anyhow::Result<TargetChoice> {
+    pub fn choice(&self, warnings: &WarningPrinter) -> anyhow::Result<TargetChoice> {
         if self.token.is_some() {
-            warn(
+            warnings.warn(
                 "--token is visible to other users in the process list; use --token-file or the KPERF_TOKEN environment variable instead",
             );
         }
@@ -154,8 +154,8 @@ impl TargetArgs {
     }
 
     /// Returns the same target in the form that local runner processes need.
-    pub fn for_local_runners(&self) -> Result<LocalTarget, ExitError> {
-        let choice = self.choice().or_exit(Exit::Usage)?;
+    pub fn for_local_runners(&self, warnings: &WarningPrinter) -> Result<LocalTarget, ExitError> {
+        let choice = self.choice(warnings).or_exit(Exit::Usage)?;
         let mut arguments: Vec<OsString> = Vec::new();
         let paths = [
             ("--kubeconfig", &self.kubeconfig),

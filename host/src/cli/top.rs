@@ -18,7 +18,7 @@ use kperf_input::{
 };
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+    terminal::warnings::WarningPrinter,
 };
 use kperf_results::{
     terminal_summary::render_traffic,
@@ -117,7 +117,10 @@ fn summarise(args: &TopArgs, invocation: &Invocation) -> Result<TrafficSummary, 
     let context = OpenContext {
         shards: 1,
         labels: vec![("traffic-summary", args.limit.to_string()).into()],
-        files: Some(Arc::new(ConcatenatedFiles(args.logs.clone()))),
+        files: Some(Arc::new(ConcatenatedFiles {
+            paths: args.logs.clone(),
+            warnings: invocation.warnings.clone(),
+        })),
         ..OpenContext::default()
     };
     let generator = Generator::open(&plugin, context, &config).map_err(to_exit_error)?;
@@ -140,12 +143,15 @@ fn to_exit_error(error: PluginError) -> ExitError {
 
 /// Presents the user's files to the plugin as one file, under any name.
 #[derive(Debug)]
-struct ConcatenatedFiles(Vec<PathBuf>);
+struct ConcatenatedFiles {
+    paths: Vec<PathBuf>,
+    warnings: WarningPrinter,
+}
 
 impl DataFiles for ConcatenatedFiles {
     fn open(&self, _: &str) -> Result<Box<dyn Read + Send>, Failure> {
         let mut all: Box<dyn Read + Send> = Box::new(io::empty());
-        for path in &self.0 {
+        for path in &self.paths {
             let content = if path == Path::new("-") {
                 file::stream(io::stdin())
             } else {
@@ -157,6 +163,7 @@ impl DataFiles for ConcatenatedFiles {
             })?;
             let content = NamedLog {
                 content: Box::new(content),
+                warnings: self.warnings.clone(),
                 path: path.clone(),
             };
             // The last line of a file may lack its line feed.
@@ -169,6 +176,7 @@ impl DataFiles for ConcatenatedFiles {
 /// Names its file in errors. A truncated gzip file ends early, as a truncated plain file does.
 struct NamedLog {
     content: Box<dyn Read + Send>,
+    warnings: WarningPrinter,
     path: PathBuf,
 }
 
@@ -179,7 +187,7 @@ impl Read for NamedLog {
             if error.kind() != io::ErrorKind::UnexpectedEof {
                 return Err(io::Error::new(error.kind(), format!("{path}: {error}")));
             }
-            terminal::warn(format!(
+            self.warnings.warn(format!(
                 "{path} is truncated, so only its first part is counted"
             ));
             Ok(0)

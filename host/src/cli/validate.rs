@@ -33,7 +33,7 @@ pub fn run(
     let mut results = Vec::with_capacity(args.files.len());
     let mut exit = Ok(Exit::Success);
     for file in &args.files {
-        let mut result = FileResult::new(file);
+        let mut result = FileResult::new(file, &invocation.warnings);
         let outcome = validate_file(file, args, invocation, &mut result, live);
         results.push(result.finish(&outcome));
         match outcome {

@@ -40,11 +40,13 @@ use crate::cli::{
 
 pub fn run(args: &WarmupArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
     let start = Instant::now();
-    let runners = args.runners_at.placement(&args.target)?;
+    let runners = args
+        .runners_at
+        .placement(&args.target, &invocation.warnings)?;
     // Keeps a simulator alive from the first scrape to the last.
     let target = match &runners {
         Some(Placement::Local(local)) => Arc::clone(local),
-        _ => Arc::new(args.target.for_local_runners()?),
+        _ => Arc::new(args.target.for_local_runners(&invocation.warnings)?),
     };
     let resolved = target::resolve(target.choice(), invocation)?;
     let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;

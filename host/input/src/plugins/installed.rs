@@ -14,7 +14,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow, ensure};
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_process::{atomic_file, terminal, untrusted_file};
+use kperf_process::{atomic_file, terminal::warnings::WarningPrinter, untrusted_file};
 use kperf_runtime::Limits;
 
 pub use self::record::InstalledPlugin;
@@ -47,8 +47,8 @@ impl InstalledPlugins {
     }
 
     /// Returns the plugins, sorted by name. The first call warns about each plugin that cannot be used.
-    pub fn all(&self) -> &[InstalledPlugin] {
-        self.records.get_or_init(|| self.read_all())
+    pub(super) fn all(&self, warnings: &WarningPrinter) -> &[InstalledPlugin] {
+        self.records.get_or_init(|| self.read_all(warnings))
     }
 
     /// Returns whether `name` selects an installed plugin. A built-in plugin takes precedence.
@@ -61,13 +61,13 @@ impl InstalledPlugins {
                 .is_some_and(|path| path.exists())
     }
 
-    fn read_all(&self) -> Vec<InstalledPlugin> {
+    fn read_all(&self, warnings: &WarningPrinter) -> Vec<InstalledPlugin> {
         let Some(directory) = self.directory() else {
             return Vec::new();
         };
         let names = directory.names().unwrap_or_else(|error| {
             let path = directory.0.display();
-            terminal::warn(format_args!(
+            warnings.warn(format_args!(
                 "cannot read the installed plugins in {path}: {error}"
             ));
             Vec::new()
@@ -81,7 +81,7 @@ impl InstalledPlugins {
             directory.find(name)
         };
         let warn = |error: anyhow::Error| {
-            terminal::warn(format_args!("{error:#}"));
+            warnings.warn(format_args!("{error:#}"));
             None
         };
         let plugins = names.iter().map(read);

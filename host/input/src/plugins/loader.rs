@@ -8,14 +8,14 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use kperf_cluster::api::chunked_payload::sha256;
-use kperf_process::untrusted_file;
+use kperf_process::{terminal::warnings::WarningPrinter, untrusted_file};
 use kperf_runtime::Limits;
 
 use super::{
     DIGEST_SEPARATOR, ResolvedComponent, cache_dir,
     catalog::Catalog,
     file_access::ScannerCache,
-    installed::InstalledPlugins,
+    installed::{InstalledPlugin, InstalledPlugins},
     is_reference,
     oci_registry::{FetchedComponents, Reference},
     opened_files::OpenedFiles,
@@ -34,6 +34,7 @@ pub struct PluginLoader(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
+    warnings: WarningPrinter,
     installed: InstalledPlugins,
     catalog: OnceLock<Catalog>,
     fetched: FetchedComponents,
@@ -51,8 +52,9 @@ impl fmt::Debug for PluginLoader {
 impl PluginLoader {
     /// Creates a loader that also finds the user's installed plugins. Reads no file yet.
     #[must_use]
-    pub fn from_environment() -> Self {
+    pub fn from_environment(warnings: WarningPrinter) -> Self {
         Self(Arc::new(Shared {
+            warnings,
             installed: InstalledPlugins::from_environment(),
             ..Shared::default()
         }))
@@ -62,11 +64,21 @@ impl PluginLoader {
         &self.0.installed
     }
 
+    /// The first call warns about each plugin that cannot be used.
+    pub fn installed_plugins(&self) -> &[InstalledPlugin] {
+        self.installed().all(self.warnings())
+    }
+
+    /// The command's printer, for warnings about plugins and their configurations.
+    pub fn warnings(&self) -> &WarningPrinter {
+        &self.0.warnings
+    }
+
     /// The first call reads the manifests of all plugins.
     pub fn catalog(&self) -> &Catalog {
         self.0
             .catalog
-            .get_or_init(|| Catalog::new(self.installed().all()))
+            .get_or_init(|| Catalog::new(self.installed_plugins()))
     }
 
     pub fn opened_files(&self) -> &OpenedFiles {

@@ -68,7 +68,7 @@ impl Resolver<'_> {
                     "search: `{key}: {count}` is only a minimum, because each step adds what its rate needs; for a fixed number, use --{key} {count}"
                 );
                 // An experiment resolves each variant several times.
-                if terminal::register_warning(&message) {
+                if self.request.invocation.warnings.register(&message) {
                     terminal::print_message(message);
                 }
             }

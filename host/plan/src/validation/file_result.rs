@@ -8,7 +8,10 @@ use kperf_input::{
     profile::{Problem, ProfileError},
     warning::IgnoredInput,
 };
-use kperf_process::{exit_code::ExitError, terminal::recorded_warnings};
+use kperf_process::{
+    exit_code::ExitError,
+    terminal::warnings::{Recording, WarningPrinter},
+};
 use kperf_run::output::live_progress::LiveView;
 use serde::Serialize;
 
@@ -24,6 +27,8 @@ pub struct FileResult {
     description: Option<String>,
     errors: Vec<Diagnostic>,
     warnings: Vec<Diagnostic>,
+    #[serde(skip)]
+    recording: Recording,
 }
 
 #[derive(Debug, Default, PartialEq, Serialize)]
@@ -57,9 +62,9 @@ impl From<&Problem> for Diagnostic {
 
 impl FileResult {
     /// The result lists all warnings that are printed from now on.
-    pub fn new(file: &Path) -> Self {
-        recorded_warnings::take();
+    pub fn new(file: &Path, printer: &WarningPrinter) -> Self {
         Self {
+            recording: printer.start_recording(),
             file: file.display().to_string(),
             valid: false,
             kind: None,
@@ -84,7 +89,7 @@ impl FileResult {
         self.add_recorded();
         live.warn(&warning);
         // The recorded text has no separate location.
-        recorded_warnings::take();
+        self.recording.drain();
         self.add_warning(self.to_diagnostic(&warning));
     }
 
@@ -106,7 +111,7 @@ impl FileResult {
     }
 
     fn add_recorded(&mut self) {
-        let recorded = recorded_warnings::take();
+        let recorded = self.recording.drain();
         for message in recorded.warnings {
             self.add_warning(Diagnostic::without_location(message));
         }

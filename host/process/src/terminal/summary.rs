@@ -13,7 +13,9 @@ use kperf_results::terminal_summary::{ResultLine, Style, render_report};
 use parking_lot::Mutex;
 use run_result::RunResult;
 
-use super::{is_stderr_terminal, print_sanitised, report_failure, state::TERMINAL};
+use super::{
+    is_stderr_terminal, print_sanitised, report_failure, state::TERMINAL, warnings::WarningPrinter,
+};
 use crate::exit_code::Exit;
 
 /// The summaries that a command has printed. Clones share their state.
@@ -49,8 +51,8 @@ pub struct Summary {
 }
 
 impl Summary {
-    pub fn from_report(report: &Report, on_stderr: bool) -> Self {
-        super::recorded_warnings::add_findings(report);
+    pub fn from_report(report: &Report, on_stderr: bool, warnings: &WarningPrinter) -> Self {
+        warnings.record_findings(report);
         Self {
             text: render_report(report, style(on_stderr)),
             result: ResultLine::from_report(report),

@@ -11,7 +11,7 @@ use kperf_engine::{
     phase_result::{Interval, Series, counter},
 };
 use kperf_monitoring::server_metrics::Point;
-use kperf_process::terminal::{has_colours, print_message};
+use kperf_process::terminal::{has_colours, print_message, warnings::WarningPrinter};
 use kperf_text::{seconds, time};
 
 mod dashboard;
@@ -39,6 +39,7 @@ struct IntervalSummary {
 /// Shows the progress of the running phases.
 #[derive(Debug)]
 pub struct LiveView {
+    warnings: WarningPrinter,
     on_terminal: bool,
     is_silent: bool,
     wants_dashboard: bool,
@@ -58,8 +59,9 @@ struct PhaseProgress {
 
 impl LiveView {
     /// `plain` disables the progress bar.
-    pub fn new(plain: bool) -> Self {
+    pub fn new(plain: bool, warnings: &WarningPrinter) -> Self {
         Self {
+            warnings: warnings.clone(),
             on_terminal: has_colours(plain),
             is_silent: false,
             wants_dashboard: false,
@@ -73,7 +75,7 @@ impl LiveView {
     pub fn silent() -> Self {
         Self {
             is_silent: true,
-            ..Self::new(true)
+            ..Self::new(true, &WarningPrinter::default())
         }
     }
 
@@ -82,7 +84,7 @@ impl LiveView {
     pub fn detached(&self) -> Self {
         Self {
             is_silent: self.is_silent,
-            ..Self::new(self.is_plain())
+            ..Self::new(self.is_plain(), &self.warnings)
         }
     }
 
@@ -109,8 +111,10 @@ impl LiveView {
     pub fn warn(&self, text: impl Display) {
         match self.bar() {
             _ if self.is_silent => {}
-            Some(bar) => kperf_process::terminal::warn_with(text, |line| bar.print_message(line)),
-            None => kperf_process::terminal::warn(text),
+            Some(bar) => self
+                .warnings
+                .warn_with(text, |line| bar.print_message(line)),
+            None => self.warnings.warn(text),
         }
     }
 

@@ -14,7 +14,7 @@ use kperf_engine::phase_result::Interval;
 use kperf_process::{
     atomic_file,
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+    terminal::{self, warnings::WarningPrinter},
 };
 use kperf_report as report;
 use kperf_results::{names::code, report_builder};
@@ -370,11 +370,11 @@ impl ExportResult {
 
     /// Prints the failed outputs and the location of the fallback report. Returns true if no output failed.
     #[must_use]
-    pub fn print_failures(&self) -> bool {
+    pub fn print_failures(&self, printer: &WarningPrinter) -> bool {
         for (name, reason) in &self.failures {
             terminal::print_message(format_args!("output {name}: {reason}"));
         }
-        self.warnings.iter().for_each(terminal::warn);
+        printer.warn_all(&self.warnings);
         if let Some(message) = &self.fallback_message {
             terminal::print_message(message);
         }

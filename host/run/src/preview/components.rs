@@ -12,7 +12,7 @@ use kperf_cluster::{
 };
 use kperf_process::{
     exit_code::ExitError,
-    terminal::{print_message, warn},
+    terminal::{print_message, warnings::WarningPrinter},
 };
 
 use super::{Plan, control_plane, inspect};
@@ -22,11 +22,16 @@ use crate::setup::Setup;
 type Alternatives = Vec<String>;
 
 /// Prints the observed components, and adds the permissions that they need to the plan's intents.
-pub(super) fn print_components(plan: &mut Plan) -> Result<(), ExitError> {
+pub(super) fn print_components(
+    plan: &mut Plan,
+    warnings: &WarningPrinter,
+) -> Result<(), ExitError> {
     let (specs, intents) = (&mut plan.components, &mut plan.intents);
     match &plan.cluster {
-        Some(cluster) => control_plane::locate(specs, cluster, cluster.shutdown.signal())?,
-        None => control_plane::remove_endpoints_without_token(specs),
+        Some(cluster) => {
+            control_plane::locate(specs, cluster, cluster.shutdown.signal(), warnings)?
+        }
+        None => control_plane::remove_endpoints_without_token(specs, warnings),
     }
     let (mut lines, mut choices) = (Vec::new(), BTreeSet::new());
     for spec in specs.iter() {
@@ -84,7 +89,12 @@ async fn first_permitted(grants: &[String], inspector: &mut Inspector) -> usize 
 }
 
 /// Warns about service accounts that neither exist nor result from the set-up.
-pub(super) async fn check_accounts(specs: &[ComponentSpec], setup: &Setup, inspector: &Inspector) {
+pub(super) async fn check_accounts(
+    specs: &[ComponentSpec],
+    setup: &Setup,
+    inspector: &Inspector,
+    warnings: &WarningPrinter,
+) {
     let creates = |name: &str| {
         let mut objects = setup.manifests().map(|(_, manifest)| manifest);
         objects.any(|new| new["kind"] == "ServiceAccount" && new["metadata"]["name"] == name)
@@ -96,7 +106,7 @@ pub(super) async fn check_accounts(specs: &[ComponentSpec], setup: &Setup, inspe
             && let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}")
             && inspector.is_missing(&path).await
         {
-            warn(format_args!(
+            warnings.warn(format_args!(
                 "component {}: service account {namespace}/{name} does not exist",
                 spec.name
             ));

@@ -6,7 +6,7 @@ use kperf_cluster::{
     run_preview::Inspector,
 };
 use kperf_engine::StopSignal;
-use kperf_process::{exit_code::ExitError, terminal::warn};
+use kperf_process::{exit_code::ExitError, terminal::warnings::WarningPrinter};
 
 use super::inspect;
 use crate::target::RunTarget;
@@ -30,18 +30,19 @@ pub(crate) fn locate(
     specs: &mut Vec<ComponentSpec>,
     target: &RunTarget,
     stop: &StopSignal,
+    warnings: &WarningPrinter,
 ) -> Result<(), ExitError> {
     if !specs.iter().any(|spec| spec.is_control_plane) {
         return Ok(());
     }
     inspect(target, stop, async |inspector| {
-        adapt(specs, inspector).await
+        adapt(specs, inspector, warnings).await
     })
 }
 
-async fn adapt(specs: &mut Vec<ComponentSpec>, inspector: &Inspector) {
+async fn adapt(specs: &mut Vec<ComponentSpec>, inspector: &Inspector, warnings: &WarningPrinter) {
     if inspector.get_json(EKS_API).await.is_ok() {
-        return use_eks_api(specs);
+        return use_eks_api(specs, warnings);
     }
     // If the pods cannot be listed, each component reports the error.
     if let Ok(pods) = inspector.get_json(STATIC_PODS).await {
@@ -55,16 +56,19 @@ async fn adapt(specs: &mut Vec<ComponentSpec>, inspector: &Inspector) {
             !is_removed
         });
         if !missing.is_empty() {
-            warn(format_args!(
+            warnings.warn(format_args!(
                 "control-plane: cannot observe {}: the cluster has neither their pods of kubeadm nor the metrics API of EKS",
                 missing.join(", ")
             ));
         }
     }
-    remove_endpoints_without_token(specs);
+    remove_endpoints_without_token(specs, warnings);
 }
 
-pub(super) fn remove_endpoints_without_token(specs: &mut Vec<ComponentSpec>) {
+pub(super) fn remove_endpoints_without_token(
+    specs: &mut Vec<ComponentSpec>,
+    warnings: &WarningPrinter,
+) {
     let count = specs.len();
     specs.retain(|spec| match &spec.source {
         Source::Endpoint(endpoint) if spec.is_control_plane => {
@@ -73,12 +77,12 @@ pub(super) fn remove_endpoints_without_token(specs: &mut Vec<ComponentSpec>) {
         _ => true,
     });
     if specs.len() < count {
-        warn(TOKEN_ADVICE);
+        warnings.warn(TOKEN_ADVICE);
     }
 }
 
-fn use_eks_api(specs: &mut Vec<ComponentSpec>) {
-    warn(
+fn use_eks_api(specs: &mut Vec<ComponentSpec>, warnings: &WarningPrinter) {
+    warnings.warn(
         "control-plane: EKS exposes selected metrics of the scheduler and the controller manager; their pods and etcd cannot be observed",
     );
     specs.retain_mut(|spec| {
@@ -90,7 +94,7 @@ fn use_eks_api(specs: &mut Vec<ComponentSpec>) {
             return false;
         };
         if endpoint.service_account.take().is_some() {
-            warn("control-plane: `serviceAccount` is not used on EKS, where the API server authorises the scrapes");
+            warnings.warn("control-plane: `serviceAccount` is not used on EKS, where the API server authorises the scrapes");
         }
         endpoint.address = Address::ApiServer;
         endpoint.path = format!("{EKS_API}/{resource}/container/metrics");

@@ -51,7 +51,7 @@ pub fn run(
     invocation: &Invocation,
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
-    let inputs = kubeconfig_files(args.target.choice().ok().as_ref());
+    let inputs = kubeconfig_files(args.target.choice(&invocation.warnings).ok().as_ref());
     let loading = (!args.dry_run).then(|| InputLoading::begin(invocation));
     if let Some(loading) = &loading {
         loading.track_selection(&args.output.to_selection(), inputs.clone());
@@ -110,7 +110,15 @@ pub fn run(
         .with_worker_image(&spec.worker_image);
     let stop = signals::new_stop(invocation);
     spec.credentials = generate_credentials()?;
-    let cleanup_command = cleanup_command(&id, Some(&args.target.choice().or_exit(Exit::Usage)?));
+    let cleanup_command = cleanup_command(
+        &id,
+        Some(
+            &args
+                .target
+                .choice(&invocation.warnings)
+                .or_exit(Exit::Usage)?,
+        ),
+    );
     let command = cleanup_command.clone();
     let leftover_warning = invocation.exit_hooks.report_leftovers(&id, move || command);
     let launched = runtime.block_on(launch(cluster, &spec, &stop, &|event| {

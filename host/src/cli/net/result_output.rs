@@ -84,7 +84,11 @@ impl RunReporter {
             self.has_leftovers,
             &self.invocation.shutdown,
         );
-        let summary = Summary::from_report(&conclusion.displayed, self.exports.uses_stdout());
+        let summary = Summary::from_report(
+            &conclusion.displayed,
+            self.exports.uses_stdout(),
+            &self.invocation.warnings,
+        );
         let is_exported =
             kperf_run::export(conclusion.summary, summary, self.exports, &self.invocation);
         conclusion.exit.with_outputs(is_exported)

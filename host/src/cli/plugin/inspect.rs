@@ -54,7 +54,7 @@ fn load(name: &str, loader: &PluginLoader) -> Result<(Arc<Plugin>, ResolvedCompo
     if !component.is_builtin
         && let Err(error) = lockfile::check_argument(name, &sha256(&component.bytes))
     {
-        terminal::warn(format_args!("{error:#}"));
+        loader.warnings().warn(format_args!("{error:#}"));
     }
     // Load by digest, because a tag may move between two requests.
     let by_digest = component.reference.as_deref();

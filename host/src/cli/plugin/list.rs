@@ -43,7 +43,7 @@ fn to_json(entry: &CatalogEntry, loader: &PluginLoader) -> Value {
         "summary": manifest.summary,
         "bundled": entry.is_builtin,
     });
-    let mut records = loader.installed().all().iter();
+    let mut records = loader.installed_plugins().iter();
     if let Some(record) = records.find(|record| record.manifest.name == entry.name) {
         fields["source"] = json!(record.source);
         fields["sha256"] = json!(record.sha256);

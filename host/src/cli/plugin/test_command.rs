@@ -75,7 +75,7 @@ pub(super) fn run(args: &TestArgs, invocation: &Invocation) -> Result<Exit, Exit
         &mut report,
         &ConclusionInputs::default(),
     ));
-    let is_delivered = exports.finish(report).print_failures();
+    let is_delivered = exports.finish(report).print_failures(&invocation.warnings);
     Ok(exit.with_outputs(is_printed && is_delivered))
 }
 

@@ -42,7 +42,12 @@ pub(super) fn run(
     };
     let local = args
         .local
-        .map(|_| args.place.target.for_local_runners().map(Arc::new))
+        .map(|_| {
+            args.place
+                .target
+                .for_local_runners(&invocation.warnings)
+                .map(Arc::new)
+        })
         .transpose()?;
     let launcher = Launcher {
         mode: if args.dry_run {

@@ -2,10 +2,7 @@
 
 use kperf_cluster::pod_problems::{Persistence, PodProblem};
 use kperf_pods::runner_group::{GroupStatus, diagnose_start, list_statuses};
-use kperf_process::{
-    exit_code::{Exit, ExitError},
-    terminal::warn,
-};
+use kperf_process::exit_code::{Exit, ExitError};
 use kperf_run::Invocation;
 use kperf_workloads::runner_group::find_groups;
 use serde_json::{Value, json};
@@ -31,7 +28,7 @@ pub(super) fn run(args: &StatusArgs, invocation: &Invocation) -> Result<Exit, Ex
         let mut problems = match connection.runtime.block_on(diagnosis) {
             Ok(diagnosis) => diagnosis.problems,
             Err(error) => {
-                warn(error);
+                invocation.warnings.warn(error);
                 Vec::new()
             }
         };

@@ -22,7 +22,7 @@ use kperf_input::common_keys::substitute_run_scope;
 use kperf_monitoring::server_metrics::ServerMetrics;
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+    terminal::warnings::WarningPrinter,
 };
 use kperf_results::threshold::ThresholdSpec;
 use kperf_run::{
@@ -225,7 +225,7 @@ pub(super) fn run(
         intents.add_failure(failure);
     }
     if let Some(cluster) = &cluster {
-        let existing = check_grants(&intents, policy, &setup, cluster)?;
+        let existing = check_grants(&intents, policy, &setup, cluster, &invocation.warnings)?;
         if !keep && !keeps_objects {
             intents.add_cleanup(|namespace| !existing.contains(namespace));
         }
@@ -298,11 +298,12 @@ fn check_grants(
     policy: Policy,
     setup: &Setup,
     cluster: &RunTarget,
+    warnings: &WarningPrinter,
 ) -> Result<BTreeSet<String>, ExitError> {
     let (problem, existing) = inspect(cluster, cluster.shutdown.signal(), async |inspector| {
         grant_preflight::find_missing(inspector, intents, policy, setup).await
     })?;
-    problem.into_iter().for_each(terminal::warn);
+    warnings.warn_all(problem);
     Ok(existing)
 }
 

@@ -160,7 +160,10 @@ impl Host {
                 run.start,
             ),
             recorder,
-            progress: Arc::new(ProgressDisplay::new(live.is_plain())),
+            progress: Arc::new(ProgressDisplay::new(
+                live.is_plain(),
+                run.job.invocation.warnings.clone(),
+            )),
             stalls: Arc::default(),
             target,
             targets_simulator,

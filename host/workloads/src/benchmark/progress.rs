@@ -9,7 +9,7 @@ use std::{
 };
 
 use indicatif::MultiProgress;
-use kperf_process::terminal;
+use kperf_process::terminal::{self, warnings::WarningPrinter};
 use kperf_run::output::live_progress::Bar;
 use kperf_text::one_line;
 use parking_lot::Mutex;
@@ -25,6 +25,7 @@ const MAX_SHOWN_TRACKERS: usize = 8;
 const MAX_STEP_BYTES: usize = 200;
 
 pub(crate) struct ProgressDisplay {
+    warnings: WarningPrinter,
     on_terminal: bool,
     state: Mutex<ProgressState>,
 }
@@ -44,8 +45,9 @@ struct ProgressState {
 }
 
 impl ProgressDisplay {
-    pub(super) fn new(plain: bool) -> Self {
+    pub(super) fn new(plain: bool, warnings: WarningPrinter) -> Self {
         Self {
+            warnings,
             on_terminal: !plain,
             state: Mutex::default(),
         }
@@ -95,9 +97,10 @@ impl ProgressDisplay {
 
     pub(super) fn warn(&self, text: &str) {
         if self.on_terminal {
-            terminal::warn_with(text, |line| self.print_message(line.to_owned()));
+            self.warnings
+                .warn_with(text, |line| self.print_message(line.to_owned()));
         } else {
-            terminal::warn(text);
+            self.warnings.warn(text);
         }
     }
 

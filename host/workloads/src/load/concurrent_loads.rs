@@ -12,7 +12,7 @@ use std::{
 
 use kperf_cluster::access::authorization_gate::Gate;
 use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
-use kperf_process::exit_code::ExitError;
+use kperf_process::{exit_code::ExitError, terminal::warnings::WarningPrinter};
 use kperf_results::report_builder::MeasuredPhase;
 
 use super::phases::{LoadSettings, PhaseListener, PhaseRunner, PreparedPhase, split_into_loads};
@@ -75,7 +75,7 @@ impl ConcurrentLoads {
                 match events.recv_timeout(STOP_POLL_INTERVAL) {
                     Ok(Event::Start(phase)) => listener.on_start(&phase),
                     Ok(Event::Interval(phase, interval)) => listener.on_interval(&phase, interval),
-                    Ok(Event::Warning(text)) => listener.on_warning(&text),
+                    Ok(Event::Warning(text, warnings)) => listener.on_warning(&text, &warnings),
                     Ok(Event::End(phase)) => {
                         if !phase.report.is_completed() {
                             stop_loads.stop();
@@ -100,7 +100,7 @@ impl ConcurrentLoads {
 enum Event {
     Start(PhaseConfig),
     Interval(PhaseConfig, Interval),
-    Warning(String),
+    Warning(String, WarningPrinter),
     End(Box<MeasuredPhase>),
 }
 
@@ -113,8 +113,9 @@ impl PhaseListener for Sender<Event> {
         self.send(Event::Interval(phase.clone(), interval)).ok();
     }
 
-    fn on_warning(&mut self, text: &str) {
-        self.send(Event::Warning(text.to_owned())).ok();
+    fn on_warning(&mut self, text: &str, warnings: &WarningPrinter) {
+        self.send(Event::Warning(text.to_owned(), warnings.clone()))
+            .ok();
     }
 
     fn on_end(&mut self, phase: &MeasuredPhase) {

@@ -16,7 +16,7 @@ use kperf_engine::config::Target;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal::warn,
+    terminal::warnings::WarningPrinter,
 };
 use kperf_run::{
     Invocation,
@@ -52,12 +52,20 @@ pub enum UnknownKind {
 /// The resources of the kinds that the generators of one load use.
 #[derive(Debug, Default)]
 pub struct KindCache {
+    warnings: WarningPrinter,
     server: OnceLock<(Target, UnknownKind)>,
     /// The error describes a kind that the server does not serve.
     resources: Mutex<BTreeMap<Kind, Result<ApiResource, String>>>,
 }
 
 impl KindCache {
+    pub fn new(warnings: WarningPrinter) -> Self {
+        Self {
+            warnings,
+            ..Self::default()
+        }
+    }
+
     /// Queries the kinds that are not cached yet. Fails if the server is unreachable.
     fn fetch(&self, kinds: &BTreeSet<Kind>) -> anyhow::Result<()> {
         let Some((server, unknown)) = self.server.get() else {
@@ -76,7 +84,8 @@ impl KindCache {
                 let deadline = Instant::now() + NEW_KIND_TIMEOUT;
                 let mut found = Vec::new();
                 for kind in missing {
-                    let resource = query(&cluster, &kind, *unknown, deadline).await?;
+                    let resource =
+                        query(&cluster, &kind, *unknown, deadline, &self.warnings).await?;
                     found.push((kind, resource));
                 }
                 anyhow::Ok(found)
@@ -99,6 +108,7 @@ async fn query(
     (api_version, kind): &Kind,
     unknown: UnknownKind,
     deadline: Instant,
+    warnings: &WarningPrinter,
 ) -> anyhow::Result<Result<ApiResource, String>> {
     let resolve = || cluster.resolve_kind(api_version, kind);
     let resolved = retry_with(resolve, |result, _| {
@@ -119,7 +129,7 @@ async fn query(
         // A user who is denied discovery may still be permitted to send the load.
         (Code::Forbidden, _) => {
             let guess = ApiResource::guess(kind);
-            warn(kperf_text::line(&format!(
+            warnings.warn(kperf_text::line(&format!(
                 "API discovery of {api_version} is forbidden; assuming that {kind} is the namespaced resource `{}`",
                 guess.plural
             )));

@@ -22,6 +22,7 @@ use kperf_input::{plugins::Plugins, profile::Profile};
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
+    terminal::warnings::WarningPrinter,
 };
 use kperf_results::report_builder::{self, ExtraResults, MeasuredPhase};
 use kperf_run::{
@@ -349,7 +350,7 @@ impl PhaseListener for ProgressListener<'_, '_> {
         }
     }
 
-    fn on_warning(&mut self, text: &str) {
+    fn on_warning(&mut self, text: &str, _: &WarningPrinter) {
         self.live.warn(text);
     }
 

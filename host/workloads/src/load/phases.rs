@@ -24,7 +24,7 @@ use kperf_input::profile::{Connections, ContentType, arrivals_name, auto_conns};
 use kperf_monitoring::server_metrics::request_labels::{self, SeriesClasses};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal::{print_message, warn},
+    terminal::{print_message, warnings::WarningPrinter},
 };
 use kperf_report::ConditionKind;
 use kperf_results::report_builder::{MeasuredPhase, OpenGap};
@@ -110,6 +110,7 @@ fn max_auto_conns(load: &[PreparedPhase], max_streams: u32) -> Option<u32> {
 /// The settings of a run for the loads that this process sends.
 #[derive(Clone)]
 pub struct LoadSettings {
+    pub warnings: WarningPrinter,
     pub target: Target,
     /// Describes the origin of the target, for messages.
     pub description: String,
@@ -124,6 +125,7 @@ pub struct LoadSettings {
 impl LoadSettings {
     pub fn from_run(run: &Run) -> Self {
         Self {
+            warnings: run.job.invocation.warnings.clone(),
             target: run.target.server.clone(),
             description: run.target.description.clone(),
             in_process_server: run.target.in_process_server(),
@@ -149,8 +151,8 @@ pub trait PhaseListener {
     fn on_interval(&mut self, phase: &PhaseConfig, interval: Interval);
     fn on_end(&mut self, phase: &MeasuredPhase);
 
-    fn on_warning(&mut self, text: &str) {
-        warn(text);
+    fn on_warning(&mut self, text: &str, warnings: &WarningPrinter) {
+        warnings.warn(text);
     }
 }
 
@@ -181,6 +183,7 @@ pub struct PhaseRunner {
     phase_count: u32,
     open_gap: OpenGap,
     server_warnings: SharedWarnings,
+    warnings: WarningPrinter,
     has_warned_about_clients: bool,
 }
 
@@ -193,6 +196,7 @@ impl PhaseRunner {
         stop: &StopSignal,
     ) -> Result<Self, ExitError> {
         let LoadSettings {
+            warnings,
             target,
             description,
             ..
@@ -247,10 +251,7 @@ impl PhaseRunner {
             };
             let stream_usage = max_streams
                 .and_then(|streams| watch_stream_usage::warning(&phase, config.conns, streams));
-            watches
-                .warnings(&phase.config)
-                .chain(stream_usage)
-                .for_each(warn);
+            warnings.warn_all(watches.warnings(&phase.config).chain(stream_usage));
         }
         Ok(Self {
             engine,
@@ -264,6 +265,7 @@ impl PhaseRunner {
             phase_count: 0,
             open_gap: OpenGap::default(),
             server_warnings: target.warnings.clone(),
+            warnings: warnings.clone(),
             has_warned_about_clients: false,
         })
     }
@@ -366,7 +368,10 @@ impl PhaseRunner {
                         && let Some(warning) = shortage.on_interval(phase_config, &interval)
                     {
                         self.has_warned_about_clients = true;
-                        listener.on_warning(&format!("{}: {warning}", phase_config.name));
+                        listener.on_warning(
+                            &format!("{}: {warning}", phase_config.name),
+                            &self.warnings,
+                        );
                     }
                     listener.on_interval(phase_config, interval);
                 });

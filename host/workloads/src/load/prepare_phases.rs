@@ -14,10 +14,7 @@ use kperf_input::{
     profile::{self, KeyError, Profile, ProfileError, ResolvedProfile},
     units,
 };
-use kperf_process::{
-    exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
-};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_runtime::{DataFiles, OpenContext, World};
 use tracing::subscriber::NoSubscriber;
 
@@ -46,7 +43,8 @@ pub fn prepare_phases(
     let mut instances = SharedInstances::default();
     let files = profile.files(plugins.loader());
     let lock = profile.lock().or_exit(Exit::Usage)?;
-    let kinds = Arc::new(KindCache::default());
+    let printer = plugins.loader().warnings().clone();
+    let kinds = Arc::new(KindCache::new(printer.clone()));
     let mut shared_profile = None;
     for (spec, config) in profile.specs.iter().zip(&resolved.phases) {
         let mut generators = Vec::with_capacity(spec.entries.len());
@@ -117,9 +115,7 @@ pub fn prepare_phases(
             generators,
         });
     }
-    for warning in object_hints::repetition_warnings(&phases, false) {
-        terminal::warn(warning);
-    }
+    printer.warn_all(object_hints::repetition_warnings(&phases, false));
     Ok(phases)
 }
 

@@ -10,10 +10,7 @@ use kperf_cluster::{
     run_preview::{Intents, allows_foreign_changes},
 };
 use kperf_input::common_keys::substitute_run_scope;
-use kperf_process::{
-    exit_code::{Exit, ExitError},
-    terminal::warn,
-};
+use kperf_process::exit_code::{Exit, ExitError};
 use kperf_run::{
     job::Job,
     output::run_exporters::ExportTarget,
@@ -106,7 +103,7 @@ fn check_kinds(job: &Job, phases: &[PreparedPhase], cluster: &RunTarget) -> Resu
         (Err(error), TargetChoice::Cluster(choice))
             if choice.is_implicit && error.exit != Exit::Target =>
         {
-            warn(error);
+            job.invocation.warnings.warn(error);
             Ok(())
         }
         (checked, _) => checked,

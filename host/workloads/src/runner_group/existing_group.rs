@@ -89,10 +89,16 @@ impl Measurement for Waiting {
 
     fn start(&mut self, run: &Run) -> Result<(), ExitError> {
         let (mut running, timeout, stop) = (self.running(), run.job.timeout, run.job.stop.clone());
+        let warnings = run.job.invocation.warnings.clone();
         let _runtime_guard = run.runtime()?.enter();
         self.task = Some(tokio::spawn(async move {
             running
-                .wait(timeout, &stop, &|text| terminal::print_message(text))
+                .wait(
+                    timeout,
+                    &stop,
+                    &|text| terminal::print_message(text),
+                    &warnings,
+                )
                 .await
         }));
         Ok(())

@@ -94,6 +94,7 @@ impl Launch {
             interrupt,
             on_interrupt,
             log: &|text| terminal::print_message(text),
+            warnings: &self.invocation.warnings,
         };
         let start_timer = || self.timeout.start_without_abort(interrupt);
         let terminates = matches!(on_interrupt, OnInterrupt::Terminate { .. });

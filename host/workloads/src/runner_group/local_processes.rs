@@ -19,7 +19,7 @@ use kperf_process::{
     atomic_file::write_private,
     exit_code::{Exit, ExitError, OrExit as _},
     programs::detached_command,
-    terminal::warn,
+    terminal::warnings::WarningPrinter,
 };
 use kperf_run::{
     consent::Consent,
@@ -210,13 +210,14 @@ impl LocalGroup {
         &mut self,
         stop: &StopSignal,
         log: &(dyn Fn(&str) + Sync),
+        warnings: &WarningPrinter,
     ) -> Result<(), ExitError> {
         let (mut stop_sent_at, mut is_abort_sent) = (None, false);
         let mut last_logged = (usize::MAX, usize::MAX);
         let store = self.store();
         loop {
             self.reap_exited().await?;
-            self.warn_about_paused_runners();
+            self.warn_about_paused_runners(warnings);
             let finished = self
                 .runners
                 .iter()
@@ -285,14 +286,14 @@ impl LocalGroup {
     }
 
     /// Detects nothing on systems without `/proc`.
-    fn warn_about_paused_runners(&self) {
+    fn warn_about_paused_runners(&self, warnings: &WarningPrinter) {
         for (index, runner) in self.runners.iter().enumerate() {
             let pid = runner.child.id();
             let is_paused = runner.exit_status.is_none()
                 && std::fs::read_to_string(format!("/proc/{pid}/status"))
                     .is_ok_and(|status| status.contains("State:\tT"));
             if is_paused {
-                warn(format_args!(
+                warnings.warn(format_args!(
                     "runner {}-{index} is paused, so the run cannot finish; resume the runner with `kill -CONT {pid}`",
                     self.plan.name
                 ));

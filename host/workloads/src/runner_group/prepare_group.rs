@@ -15,7 +15,10 @@ use kperf_input::{
     request_config,
 };
 use kperf_pods::runner_group::{Bundle, Component, EngineSettings, FlowControl, GroupSpec, Plan};
-use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
+use kperf_process::{
+    exit_code::{Exit, ExitError, OrExit as _},
+    terminal::warnings::WarningPrinter,
+};
 use kperf_results::threshold::{API_SLOS_PRESET, ThresholdSpec};
 use kperf_run::{Invocation, run_id, setup::Setup, target::TargetChoice};
 
@@ -101,6 +104,8 @@ impl KindSource {
 
 #[derive(Clone, Debug)]
 pub struct Group {
+    /// Prints the warnings that arise while the group runs.
+    pub printer: WarningPrinter,
     pub name: String,
     /// The files that each runner receives.
     pub bundle: Bundle,
@@ -236,6 +241,7 @@ pub fn prepare(
         .unwrap_or(DEFAULT_READY_TIMEOUT);
     plan.ready_timeout_ms = u64::try_from(ready_timeout.as_millis()).unwrap_or(u64::MAX);
     Ok(Group {
+        printer: plugins.loader().warnings().clone(),
         name,
         bundle: Bundle::pack(plan, profile, &components).or_exit(Exit::Usage)?,
         grants,

@@ -19,7 +19,7 @@ use kperf_pods::{
 };
 use kperf_process::{
     exit_code::{Exit, ExitError},
-    terminal::warn,
+    terminal::warnings::WarningPrinter,
 };
 
 use super::{Group, GroupResult, local_processes::LocalGroup, result::MissingRunner};
@@ -53,13 +53,14 @@ impl RunningGroup {
         timeout: Option<Duration>,
         stop: &StopSignal,
         log: &(dyn Fn(&str) + Sync),
+        warnings: &WarningPrinter,
     ) -> Result<bool, ExitError> {
         match self {
             // The caller only wants the reports that exist now.
             Self::Cluster { .. } if timeout == Some(Duration::ZERO) => Ok(false),
             Self::Cluster { cluster, group } => {
                 let (namespace, name) = (&group.namespace, &group.name);
-                let on_problem = |problem: &str| warn(problem);
+                let on_problem = |problem: &str| warnings.warn(problem);
                 let waiting =
                     wait_until_finished(cluster, namespace, name, timeout, stop, log, &on_problem);
                 match Box::pin(waiting).await {
@@ -73,7 +74,7 @@ impl RunningGroup {
                     Err(error) => Err(error.into()),
                 }
             }
-            Self::Local(local) => local.wait(stop, log).await.map(|()| true),
+            Self::Local(local) => local.wait(stop, log, warnings).await.map(|()| true),
         }
     }
 
@@ -107,6 +108,7 @@ impl RunningGroup {
         start_timeout: Duration,
         on_ready: &mut (dyn FnMut() + Send),
         log: &(dyn Fn(&str) + Sync),
+        warnings: &WarningPrinter,
     ) -> Result<bool, ExitError> {
         let (name, start_time) = (self.name().to_owned(), self.start_time());
         let terminate = StopSignal::new();
@@ -130,7 +132,7 @@ impl RunningGroup {
             std::future::pending().await
         };
         let status = tokio::select! {
-            finished = Box::pin(self.wait_for_reports(&terminate, log)) => finished,
+            finished = Box::pin(self.wait_for_reports(&terminate, log, warnings)) => finished,
             error = await_start => Err(Exit::Failure.with_error(error)),
             never = forward_stop => never,
         };
@@ -140,7 +142,7 @@ impl RunningGroup {
             && !cannot_start(error)
             && let Err(error) = Box::pin(delete_pods_with_retries(cluster, group, stop)).await
         {
-            warn(format_args!(
+            warnings.warn(format_args!(
                 "the runners of group {} may still send load; delete the group with `kperf-host rg delete`: {error}",
                 group.name
             ));
@@ -152,15 +154,16 @@ impl RunningGroup {
         &mut self,
         stop: &StopSignal,
         log: &(dyn Fn(&str) + Sync),
+        warnings: &WarningPrinter,
     ) -> Result<bool, ExitError> {
         let Self::Cluster { cluster, group } = self else {
-            return self.wait(None, stop, log).await;
+            return self.wait(None, stop, log, warnings).await;
         };
         let (cluster, group) = (cluster.clone(), group.clone());
         // `stop` ends the runners, but their reports must still be awaited.
         let never_stop = StopSignal::new();
         tokio::select! {
-            finished = self.wait(None, &never_stop, log) => return finished,
+            finished = self.wait(None, &never_stop, log, warnings) => return finished,
             () = stop.stopped() => {}
         }
         delete_pods(&cluster, &group)
@@ -178,7 +181,7 @@ impl RunningGroup {
         };
         tokio::select! {
             // Runners that have not reported by then count as missing.
-            _ = self.wait(Some(REPORT_TIMEOUT), &never_stop, log) => {}
+            _ = self.wait(Some(REPORT_TIMEOUT), &never_stop, log, warnings) => {}
             () = delete_late_pods => {}
             () = stop.aborted() => {}
         }
@@ -267,7 +270,7 @@ pub async fn start_in_cluster(
     if let Ok(Some((major, minor))) = cluster.version().await
         && (major, minor) < MIN_VERSION_WITHOUT_RESTARTS
     {
-        warn(format_args!(
+        group.printer.warn(format_args!(
             "runner group {}: this cluster runs Kubernetes {major}.{minor}; before 1.29, a failed runner is restarted but \
              cannot rejoin, and after six failures Kubernetes terminates the other runners too",
             spec.name

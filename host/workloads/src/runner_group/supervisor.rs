@@ -5,7 +5,7 @@ use std::time::Duration;
 use kperf_engine::StopSignal;
 use kperf_monitoring::server_metrics::request_labels::SeriesClasses;
 use kperf_pods::{Command, runner_group::Plan};
-use kperf_process::exit_code::ExitError;
+use kperf_process::{exit_code::ExitError, terminal::warnings::WarningPrinter};
 
 use super::{
     GroupResult, PhaseEvent, RunningGroup, StreamSummary, coordination::Coordinator,
@@ -27,6 +27,7 @@ pub struct Supervisor<'a> {
     pub interrupt: &'a StopSignal,
     pub on_interrupt: OnInterrupt,
     pub log: &'a (dyn Fn(&str) + Sync),
+    pub warnings: &'a WarningPrinter,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -89,6 +90,7 @@ impl Supervisor<'_> {
             plan: self.plan,
             classes: self.classes,
             stop: self.stop,
+            warnings: self.warnings,
         };
         let started = async {
             if !coordinator.send_heartbeats_until(release).await {
@@ -109,11 +111,19 @@ impl Supervisor<'_> {
             match self.on_interrupt {
                 OnInterrupt::Terminate { start_timeout } => {
                     running
-                        .wait_or_terminate(self.interrupt, start_timeout, &mut on_ready, self.log)
+                        .wait_or_terminate(
+                            self.interrupt,
+                            start_timeout,
+                            &mut on_ready,
+                            self.log,
+                            self.warnings,
+                        )
                         .await
                 }
                 OnInterrupt::Detach { timeout } => {
-                    running.wait(timeout, self.interrupt, self.log).await
+                    running
+                        .wait(timeout, self.interrupt, self.log, self.warnings)
+                        .await
                 }
             }
         };

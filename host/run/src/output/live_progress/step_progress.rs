@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use kperf_process::terminal::has_colours;
 use parking_lot::Mutex;
 
 use super::{Bar, LiveView, print_message};
@@ -24,14 +25,19 @@ struct LastLine {
 impl LiveView {
     /// Creates a progress indicator for work outside of phases.
     pub fn step_progress(&self) -> StepProgress {
-        StepProgress {
-            bar: self.on_terminal.then(|| Bar::new("{spinner} {msg}")),
-            last_line: Mutex::default(),
-        }
+        StepProgress::new(self.is_plain())
     }
 }
 
 impl StepProgress {
+    /// `plain` disables the spinner.
+    pub fn new(plain: bool) -> Self {
+        Self {
+            bar: has_colours(plain).then(|| Bar::new("{spinner} {msg}")),
+            last_line: Mutex::default(),
+        }
+    }
+
     /// Sets the status text. Without a progress bar, updates within [`MIN_LINE_INTERVAL`] of the last line are skipped.
     pub fn set_status(&self, text: String) {
         if let Some(bar) = &self.bar {

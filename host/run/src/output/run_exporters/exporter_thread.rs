@@ -7,7 +7,9 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use kperf_formats::report_names::FindingCode;
-use kperf_process::{blocking_runtime::BlockingRuntime, shutdown::Shutdown, terminal};
+use kperf_process::{
+    blocking_runtime::BlockingRuntime, shutdown::Shutdown, terminal::warnings::WarningPrinter,
+};
 use kperf_report as report;
 use kperf_results::{interval_buffer::Intervals, names::code};
 use kperf_runtime::{BeginContext, Exporter, Reports};
@@ -46,7 +48,7 @@ pub(super) fn run(
                     .inspect_err(|_| {
                         invocation.reported_outputs.insert(&output);
                     })?;
-                exporter.warn_if_unreachable().await;
+                exporter.warn_if_unreachable(&invocation.warnings).await;
                 exporters.push(exporter);
             }
             anyhow::Ok(exporters)
@@ -58,7 +60,7 @@ pub(super) fn run(
             let warnings = exporters
                 .iter()
                 .flat_map(|open| open.target.config_warnings(&open.exporter))
-                .inspect(|warning| terminal::warn(warning));
+                .inspect(|warning| invocation.warnings.warn(warning));
             started.send(Ok(warnings.collect())).ok();
             runtime.block_on(serve(exporters, &checkpointed, inbox, invocation))
         }
@@ -121,9 +123,9 @@ impl OpenExporter {
         })
     }
 
-    async fn warn_if_unreachable(&self) {
+    async fn warn_if_unreachable(&self, warnings: &WarningPrinter) {
         if let Err(failure) = self.sinks.probe().await {
-            terminal::warn(format_args!(
+            warnings.warn(format_args!(
                 "output {}: {}; if the export fails after the run, the report will be saved to a file instead",
                 self.target.name, failure.message
             ));

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use kperf_process::{blocking_runtime::BlockingRuntime, terminal};
+use kperf_process::blocking_runtime::BlockingRuntime;
 use kperf_report::Report;
 use kperf_runtime::Reports;
 use parking_lot::Mutex;
@@ -47,7 +47,7 @@ pub(crate) fn write_if_missing(
     if !outputs.is_empty()
         && let Err(error) = write_all(&outputs, report, invocation)
     {
-        terminal::warn(format_args!(
+        invocation.warnings.warn(format_args!(
             "an output may still show an earlier run: {error:#}"
         ));
     }

@@ -7,7 +7,7 @@ use kperf_input::warning::Warning;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
     exit_code::{Exit, ExitError, OrExit as _},
-    terminal,
+    terminal::warnings::WarningPrinter,
 };
 use kperf_runtime::{
     BeginContext, BoxFuture, Delivery, Failure, OpenFile, PluginError, Receipt, Sinks, failure,
@@ -18,13 +18,16 @@ use crate::output::sink::ExporterSink;
 
 /// Rejects an unwritable destination, and an exporter that rejects its configuration or the kind of its destination.
 /// Prints and returns the exporters' warnings. Nothing is written or sent.
-pub fn check_outputs(outputs: &[ExportTarget]) -> Result<Vec<String>, ExitError> {
+pub fn check_outputs(
+    outputs: &[ExportTarget],
+    printer: &WarningPrinter,
+) -> Result<Vec<String>, ExitError> {
     let mut warnings = Vec::new();
     for output in outputs {
         output.check()?;
         warnings.extend(config_warnings(output)?);
     }
-    warnings.iter().for_each(terminal::warn);
+    printer.warn_all(&warnings);
     Ok(warnings)
 }
 

@@ -31,7 +31,10 @@ pub(super) fn start(
         allow_protected_context,
         ..TargetArgs::default()
     };
-    let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?, invocation)?;
+    let resolved = target::resolve(
+        &flags.choice(&invocation.warnings).or_exit(Exit::Target)?,
+        invocation,
+    )?;
     let cluster = resolved.cluster(runtime).or_exit(Exit::Target)?;
     // Use a separate stop signal, so that an interrupted run still publishes its partial results.
     let store = ClusterStore::new(cluster, namespace, group, StopSignal::new());

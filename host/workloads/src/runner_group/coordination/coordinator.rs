@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, pin::pin, time::Duration};
 use kperf_engine::StopSignal;
 use kperf_monitoring::server_metrics::request_labels::SeriesClasses;
 use kperf_pods::{Command, Store, runner_group::Plan};
-use kperf_process::{exit_code::ExitError, terminal::warn};
+use kperf_process::{exit_code::ExitError, terminal::warnings::WarningPrinter};
 use kperf_report::{Finding, Report};
 use kperf_results::names::code;
 use tokio::{
@@ -29,6 +29,7 @@ pub(crate) struct Coordinator<'a> {
     pub(crate) classes: &'a SeriesClasses,
     /// Passed on to runners that accept commands.
     pub stop: &'a StopSignal,
+    pub warnings: &'a WarningPrinter,
 }
 
 /// What the launcher has learned from the messages, apart from the intervals.
@@ -141,7 +142,8 @@ impl Coordinator<'_> {
     /// Retries until the store has the command.
     pub(crate) async fn send(&self, command: Command) {
         while let Err(error) = self.store.send_command(command).await {
-            warn(format_args!("runner group {}: {error}", self.plan.name));
+            self.warnings
+                .warn(format_args!("runner group {}: {error}", self.plan.name));
             sleep(MAX_TIMELY_PERIOD).await;
         }
     }

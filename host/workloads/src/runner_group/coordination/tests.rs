@@ -145,6 +145,7 @@ async fn half_of_the_sample_stops_a_large_group() {
         store: store.clone(),
         plan: &plan,
         classes: &Default::default(),
+        warnings: &Default::default(),
         stop: &StopSignal::new(),
     };
     let (_, summary) = coordinator.run(async {}, runners, &mut |_, _| {}).await;
@@ -169,6 +170,7 @@ async fn lost_interval_with_only_responses_is_detected() {
         store,
         plan: &plan,
         classes: &Default::default(),
+        warnings: &Default::default(),
         stop: &StopSignal::new(),
     };
     let (_, summary) = coordinator

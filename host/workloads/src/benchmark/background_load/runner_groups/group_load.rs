@@ -112,7 +112,7 @@ impl GroupLoad {
             group,
             self.cleanup,
             has_unread_reports,
-            &LiveView::new(true),
+            &LiveView::new(true, &self.group.printer),
         )
         .await
     }
@@ -127,6 +127,7 @@ impl GroupLoad {
         let supervisor = Supervisor {
             plan: &self.group.bundle.plan,
             classes: &self.classes,
+            warnings: &self.group.printer,
             stop: &self.stop,
             interrupt: &self.stop,
             on_interrupt: OnInterrupt::Terminate {
