@@ -48,6 +48,7 @@ const MIN_SECRET_BYTES: usize = 8;
 const MAX_KNOWN_SECRETS: usize = 256;
 
 fn known_secrets() -> MutexGuard<'static, VecDeque<String>> {
+    // A static, because a secret that one thread has read must not appear in any output of the process.
     static SECRETS: Mutex<VecDeque<String>> = Mutex::new(VecDeque::new());
     SECRETS.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -58,8 +58,8 @@ pub(crate) fn compile(engine: &Engine, component: &[u8]) -> Result<Vec<u8>, Stri
         .map_err(|error| one_line(&error.root_cause().to_string(), 500))
 }
 
-/// Advances the engine's epoch every [`Limits::EPOCH`] until it is dropped. All engines share one thread, which ends with
-/// the last of them.
+/// Advances the engine's epoch every [`Limits::EPOCH`] until it is dropped. The list is a static, so that the process
+/// has only one ticker thread, whose wake-ups disturb the measurement. The thread ends with the last engine.
 fn add_to_ticker(engine: &Engine) -> Result<(), wasmtime::Error> {
     static ENGINES: Mutex<Vec<EngineWeak>> = Mutex::new(Vec::new());
     let lock = || ENGINES.lock().unwrap_or_else(PoisonError::into_inner);
