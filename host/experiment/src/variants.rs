@@ -36,7 +36,6 @@ pub(super) const ENVIRONMENT_PREFIX: &str = "KPERF_";
 
 /// The flags that can vary, apart from the load flags. None of them grants a permission.
 const OTHER_FLAGS: &str = "user-agent runners shards deadline drain tick pile-up disable-compression max-backlog context sim sim-faults";
-const CHECK_FLAGS: &str = "scale duration namespace";
 /// A file must not select a kubeconfig, which can run programs, or a server, which receives the user's token.
 const COMMAND_LINE_FLAGS: &str = "kubeconfig server";
 
@@ -379,9 +378,12 @@ impl Scope<'_> {
                 "{origin}: a file cannot select the {name}; vary `context`, or remove the entry and use --vary {name}=…"
             );
             let load_flag = find_flag(LOAD_FLAGS, name).filter(|_| self.outline.is_load);
-            let check_flag = find_flag(CHECK_FLAGS, name).filter(|_| self.outline.is_check);
+            let command_flag = self
+                .outline
+                .command_flags
+                .and_then(|flags| find_flag(flags, name));
             if let Some(flag) = load_flag
-                .or(check_flag)
+                .or(command_flag)
                 .or(find_flag(OTHER_FLAGS, name))
                 .or(restricted)
             {

@@ -1,4 +1,4 @@
-//! The plan of `check`: the embedded load profile, adapted to the user's permissions.
+//! The plan of `check`: the embedded load profile, adapted to the user's permissions, with [`Probes`] as its preparation.
 
 mod permissions;
 
@@ -11,8 +11,9 @@ use kperf_process::{
     terminal,
 };
 use kperf_text::Amount;
-use kperf_workloads::load::check_operations::{
-    POD_ADMISSION, WATCH, describe_skipped_writes, read_only_path,
+use kperf_workloads::load::{
+    Preparation, Probes,
+    check_operations::{POD_ADMISSION, WATCH, describe_skipped_writes, read_only_path},
 };
 use run_result::READ_ONLY_SUFFIX;
 use serde_json::json;
@@ -20,6 +21,8 @@ use serde_json::json;
 use self::permissions::Permissions;
 use super::{Mode, Resolver, RunPlan, RunRequest, load::Schedule};
 
+/// The flags of `check` that an experiment can vary.
+pub(super) const VARIABLE_FLAGS: &str = "scale duration namespace";
 const PROFILE: &str = include_str!("../check.yaml");
 /// The number of objects in the profile's set-up.
 const RESIDENT_OBJECTS: u32 = 30;
@@ -71,9 +74,8 @@ impl Resolver<'_> {
         request.namespace = permissions.namespace;
         terminal::print_message(check.describe(&request));
         let resolver = Resolver::new(&request, self.plugins, self.warn);
-        let mut plan = resolver.load(check.into_profile()?, Schedule::Profile)?;
-        plan.job.skipped_writes = skipped_writes;
-        Ok(plan)
+        let preparation = Preparation::Check(Probes::new(skipped_writes));
+        resolver.load_with_preparation(check.into_profile()?, Schedule::Profile, preparation)
     }
 }
 

@@ -363,7 +363,6 @@ impl<'a> Resolver<'a> {
         ]
         .concat();
         let job = Job {
-            is_check: matches!(request.input, Input::Check(_)),
             labels: request.labels.clone(),
             variable_facts: common.variable_facts(files),
             settings: common.settings.clone(),
@@ -386,7 +385,8 @@ impl<'a> Resolver<'a> {
                 request.seed,
             )
         };
-        for warning in threshold_warnings(&job) {
+        let measures_round_trip = matches!(request.input, Input::Check(_));
+        for warning in threshold_warnings(&job, measures_round_trip) {
             (self.warn)(Warning::General(warning));
         }
         Ok(job)

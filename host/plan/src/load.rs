@@ -21,7 +21,7 @@ use kperf_run::{
 use kperf_runtime::Plugin;
 use kperf_workloads::{
     load::{
-        self, Role,
+        self, Preparation, Role,
         kind_discovery::{self, UnknownKind},
         object_hints,
         phases::{PreparedPhase, planned_seconds, shards_warning},
@@ -41,6 +41,7 @@ pub struct Load {
     pub(super) phases: Vec<PreparedPhase>,
     mode: Mode,
     senders: Senders,
+    preparation: Preparation,
 }
 
 enum Senders {
@@ -105,7 +106,7 @@ impl Load {
                 }
                 let load = load::Load {
                     phases: self.phases,
-                    role: Role::Standalone,
+                    role: Role::Standalone(self.preparation),
                 };
                 driver::run(vec![(job, load)], mode, live)?
             }
@@ -212,10 +213,15 @@ impl Resolver<'_> {
         profile.scope.namespace.clone_from(&request.namespace);
     }
 
-    pub(super) fn load(
+    pub(super) fn load(self, profile: Profile, schedule: Schedule) -> Result<RunPlan, ExitError> {
+        self.load_with_preparation(profile, schedule, Preparation::Preflight)
+    }
+
+    pub(super) fn load_with_preparation(
         mut self,
         mut profile: Profile,
         schedule: Schedule,
+        preparation: Preparation,
     ) -> Result<RunPlan, ExitError> {
         let request = self.request;
         self.assign_scope(&mut profile);
@@ -287,6 +293,7 @@ impl Resolver<'_> {
             phases,
             mode: request.mode,
             senders,
+            preparation,
         };
         Ok(RunPlan {
             job,

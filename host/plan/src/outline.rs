@@ -4,14 +4,14 @@ use kperf_input::format_detection::FileKind;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_runtime::World;
 
-use super::{Input, Resolver, RunRequest, generator_config};
+use super::{Input, Resolver, RunRequest, check, generator_config};
 
 #[derive(Debug, Default)]
 pub struct Outline {
     /// Whether the load flags apply.
     pub is_load: bool,
-    /// Whether the flags of `check` apply.
-    pub is_check: bool,
+    /// The flags of the command that can be varied instead of the load flags, separated by spaces.
+    pub command_flags: Option<&'static str>,
     /// Whether the host reads `variables` and `experiment` from the file.
     pub has_common_keys: bool,
     /// Whether the file is a template of another tool, which accepts any variable.
@@ -32,7 +32,7 @@ impl Outline {
         let (plugin, file_type) = match (&request.input, resolver.detect_input()?) {
             (Input::Check(_), _) => {
                 return Ok(Self {
-                    is_check: true,
+                    command_flags: Some(check::VARIABLE_FLAGS),
                     ..Self::default()
                 });
             }
@@ -55,7 +55,7 @@ impl Outline {
             .is_none_or(|file_type| file_type.file.is_none());
         Ok(Self {
             is_load,
-            is_check: false,
+            command_flags: None,
             has_common_keys: !is_load && is_config && manifest.declarations.common_keys.is_some(),
             is_template: !is_config
                 && file_type.is_some_and(|file_type| file_type.variables.is_some()),

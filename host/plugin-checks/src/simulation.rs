@@ -25,7 +25,7 @@ use kperf_runtime::Plugin;
 use kperf_sim::SimConfig;
 use kperf_workloads::{
     benchmark::{self, Benchmark},
-    load::{Load, Role, job_from_profile, phases::PreparedPhase},
+    load::{Load, Preparation, Role, job_from_profile, phases::PreparedPhase},
 };
 use serde_json::Value;
 
@@ -73,7 +73,7 @@ impl PreparedLoad {
     pub(super) fn run(self) -> Result<FinishedRun, ExitError> {
         let load = Load {
             phases: self.phases,
-            role: Role::Standalone,
+            role: Role::Standalone(Preparation::Preflight),
         };
         driver::run(vec![(self.job, load)], Mode::Execute, LiveView::silent())
     }

@@ -45,10 +45,6 @@ pub struct Job {
     /// When the server's clock reaches the time in the ID. The preview runs in the meantime.
     pub earliest_start: Option<Instant>,
     pub description: String,
-    /// Whether this is a run of `check`, which skips denied operations and breaks down the latency of each operation.
-    pub is_check: bool,
-    /// Why a check creates no objects. Has been printed already.
-    pub skipped_writes: Option<String>,
     pub labels: Vec<(String, String)>,
     /// The file's variables, as entries of the report's `environment`.
     pub variable_facts: Vec<(String, String)>,
@@ -134,8 +130,6 @@ impl Job {
             id: None,
             earliest_start: None,
             description: String::new(),
-            is_check: false,
-            skipped_writes: None,
             labels: Vec::new(),
             variable_facts: Vec::new(),
             settings: Settings::default(),

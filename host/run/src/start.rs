@@ -215,11 +215,6 @@ impl Run {
                 .into_iter()
                 .chain(simulator)
                 .chain(unoptimised)
-                .chain(
-                    self.job
-                        .is_check
-                        .then(|| (run_result::CHECK_KEY.to_owned(), "true".to_owned())),
-                )
                 .chain(granted)
                 .chain(self.job.variable_facts.iter().cloned())
                 .chain(environment)

@@ -18,4 +18,7 @@ pub mod required_grants;
 mod run_labelling;
 pub mod workflow_sampling;
 
-pub use self::measurement::{GroupMember, Load, Role, job_from_profile};
+pub use self::{
+    check_probes::Probes,
+    measurement::{GroupMember, Load, Preparation, Role, job_from_profile},
+};

@@ -19,7 +19,7 @@ use kperf_report::{ConditionKind, Facts, Finding, Metric, Report};
 use kperf_results::names::{code, metric};
 use kperf_run::{Run, output::live_progress::LiveView};
 use kperf_runtime::OpenContext;
-use run_result::READ_ONLY_SUFFIX;
+use run_result::{CHECK_KEY, READ_ONLY_SUFFIX};
 use serde_json::{Value, json};
 
 use super::{
@@ -39,35 +39,58 @@ const MIN_REPLICA_DIFFERENCE: Duration = Duration::from_millis(25);
 const MIN_REPLICA_SAMPLES: usize = 5;
 
 #[derive(Default)]
-pub(super) struct Probes {
+pub struct Probes {
+    /// Why the check's profile has no writes. Has been printed already.
+    skipped_writes: Option<String>,
+    /// Why the cluster has denied the objects of the set-up.
+    setup_denial: Option<String>,
     findings: Vec<Finding>,
     round_trip: Option<Duration>,
     is_everything_denied: bool,
-    is_setup_denied: bool,
 }
 
 impl Probes {
-    /// Removes the denied operations from the phase. The others keep their rates. `setup_denial` is the reason why the
-    /// set-up could not create its objects.
+    pub fn new(skipped_writes: Option<String>) -> Self {
+        Self {
+            skipped_writes,
+            ..Self::default()
+        }
+    }
+
+    /// Makes the check read-only if the cluster has denied the objects in its namespace. Returns any other error.
+    pub(super) fn tolerate_setup_error(
+        &mut self,
+        error: ExitError,
+        run: &Run,
+    ) -> Result<(), ExitError> {
+        // The policies of a new namespace cannot be tested in advance.
+        let has_namespace = run.session()?.first_owned_namespace().is_some();
+        let failure = error.error.downcast_ref::<ApiFailure>();
+        let Some(denial) = failure.filter(|failure| failure.is_denial() && has_namespace) else {
+            return Err(error);
+        };
+        self.setup_denial = Some(denial.message.clone());
+        Ok(())
+    }
+
+    /// Removes the denied operations from the phase. The others keep their rates.
     pub(super) fn send(
+        &mut self,
         phase: &mut PreparedPhase,
-        setup_denial: Option<&str>,
         run: &Run,
         live: &LiveView,
-    ) -> Result<Self, ExitError> {
+    ) -> Result<(), ExitError> {
         let (runtime, cluster) = (run.runtime()?, run.session()?.cluster());
         let namespace = run.job.setup.namespace().unwrap_or_default();
-        let (mut probes, mut entries) = (Self::default(), phase.generators.clone());
-        let skipped_writes = run.job.skipped_writes.clone();
-        probes
-            .findings
+        let mut entries = phase.generators.clone();
+        let skipped_writes = self.skipped_writes.clone();
+        self.findings
             .extend(skipped_writes.map(|message| Finding::warning(code::CHECK_SKIPPED, message)));
-        if let Some(reason) = setup_denial {
-            probes.skip(describe_skipped_writes(reason), live);
-            probes.is_setup_denied = true;
+        if let Some(reason) = &self.setup_denial {
+            self.skip(describe_skipped_writes(reason), live);
             entries.retain_mut(|entry| make_read_only(entry, namespace));
         }
-        let is_read_only = probes.is_setup_denied || run.job.skipped_writes.is_some();
+        let is_read_only = self.setup_denial.is_some() || self.skipped_writes.is_some();
         let mut allowed = entries.clone();
         let send = async {
             for entry in &entries {
@@ -75,7 +98,7 @@ impl Probes {
                 match probe(cluster, entry, is_read_only, run).await {
                     Err(denial) => {
                         let operation = name(entry).replace(LIFECYCLE, "create and delete");
-                        probes.skip(format!("skipped {operation}: {denial}"), live);
+                        self.skip(format!("skipped {operation}: {denial}"), live);
                         allowed.retain(|other| !is_same(other));
                     }
                     Ok(events) if name(entry) == WATCH => {
@@ -86,10 +109,9 @@ impl Probes {
                     Ok(_) => {}
                 }
             }
-            probes.round_trip = round_trip(cluster).await;
+            self.round_trip = round_trip(cluster).await;
             if run.job.server != ServerMetrics::Off && !run.has_own_simulator() {
-                probes
-                    .findings
+                self.findings
                     .extend(slow_replicas(connection_times(&run.target.server).await));
             }
         };
@@ -100,13 +122,12 @@ impl Probes {
             }
         });
         let allowed_ratio = paced_shares(&allowed) / paced_shares(&phase.generators);
-        probes.is_everything_denied = allowed_ratio == 0.0;
-        if probes.is_everything_denied {
+        self.is_everything_denied = allowed_ratio == 0.0;
+        if self.is_everything_denied {
             // One denied request gives the run a report.
             let message = "the cluster denies every operation of the check, so nothing was measured; use --namespace to \
                            select a namespace in which you have the role `edit`";
-            probes
-                .findings
+            self.findings
                 .push(Finding::error(code::CHECK_DENIED, message));
             phase.generators.truncate(1);
             (phase.config.total, phase.warm_up) = (Some(1), None);
@@ -114,7 +135,7 @@ impl Probes {
             phase.config.pacing = phase.config.pacing.scaled(allowed_ratio);
             phase.generators = allowed;
         }
-        Ok(probes)
+        Ok(())
     }
 
     fn skip(&mut self, message: String, live: &LiveView) {
@@ -124,7 +145,10 @@ impl Probes {
     }
 
     pub(super) fn add_to(&self, report: &mut Report, run: &mut Run) {
-        if self.is_setup_denied {
+        report
+            .environment
+            .insert(CHECK_KEY.to_owned(), true.to_string());
+        if self.setup_denial.is_some() {
             report.description.push_str(READ_ONLY_SUFFIX);
         }
         report.findings.extend_from_slice(&self.findings);

@@ -11,7 +11,6 @@ use kperf_cluster::{
         authorization_gate::{Access, Gate},
         load_objects::LoadObjects,
     },
-    api::ApiFailure,
     run_preview::Intents,
 };
 use kperf_engine::{
@@ -57,9 +56,17 @@ pub struct Load<'a> {
 /// Whether this process sends the whole load or a part of it.
 pub enum Role<'a> {
     /// The process is responsible for the whole run.
-    Standalone,
+    Standalone(Preparation),
     /// The group's launcher checks the load, evaluates the results of all runners, and cleans up.
     Runner(GroupMember<'a>),
+}
+
+/// The requests between the set-up and the load. Runners send none, because all of them would send the same.
+pub enum Preparation {
+    /// Warns about the requests that would fail.
+    Preflight,
+    /// Adapts the profile of `check` to the operations that the cluster allows.
+    Check(Probes),
 }
 
 /// The settings of a run that is a member of a runner group.
@@ -106,13 +113,20 @@ pub fn job_from_profile(
 
 impl Load<'_> {
     fn is_standalone(&self) -> bool {
-        matches!(self.role, Role::Standalone)
+        matches!(self.role, Role::Standalone(_))
     }
 }
 
 impl Preflight for Load<'_> {
     fn dry_run(self, job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
-        preview::plan(job, &self.phases, 1, "plan:").map(DryRun::from)
+        let mut plan = preview::plan(job, &self.phases, 1, "plan:")?;
+        if matches!(self.role, Role::Standalone(Preparation::Check(_)))
+            && !plan.intents.has_failed()
+        {
+            // Every name that the check writes contains the run's ID, so a sample stands for all requests.
+            plan.intents.clear_caveats();
+        }
+        Ok(plan.into())
     }
 
     fn check(&mut self, job: &mut Job, target: &RunTarget) -> Result<(), ExitError> {
@@ -164,8 +178,6 @@ impl<'a> Workload for Load<'a> {
             connected: ConcurrentLoads::default(),
             measured: Vec::new(),
             preflight_warnings: Vec::new(),
-            probes: Probes::default(),
-            setup_denial: None,
         })
     }
 }
@@ -176,9 +188,6 @@ pub struct LoadMeasurement<'a> {
     connected: ConcurrentLoads,
     measured: Vec<MeasuredPhase>,
     preflight_warnings: Vec<String>,
-    probes: Probes,
-    /// Why the cluster has denied the objects of a check's set-up.
-    setup_denial: Option<String>,
 }
 
 impl LoadMeasurement<'_> {
@@ -219,26 +228,28 @@ impl LoadMeasurement<'_> {
 impl Measurement for LoadMeasurement<'_> {
     fn apply_setup(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
         if let Err(error) = run.apply_setup(live.step_progress(), live) {
-            // The policies of a new namespace cannot be tested in advance.
-            let has_namespace = run.session()?.first_owned_namespace().is_some();
-            let failure = error.error.downcast_ref::<ApiFailure>();
-            match failure.filter(|failure| failure.is_denial() && run.job.is_check && has_namespace)
-            {
-                Some(denial) => self.setup_denial = Some(denial.message.clone()),
-                None => return Err(error),
-            }
+            let Role::Standalone(Preparation::Check(probes)) = &mut self.load.role else {
+                return Err(error);
+            };
+            probes.tolerate_setup_error(error, run)?;
         }
         default_account::wait_in_run(run, &self.load.phases)
     }
 
     fn prepare(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
         self.gate.load_objects().containers = run.job.containers.clone();
-        if let (true, [phase]) = (run.job.is_check, self.load.phases.as_mut_slice()) {
-            self.probes = Probes::send(phase, self.setup_denial.as_deref(), run, live)?;
-        } else if self.load.is_standalone() {
-            // In a runner group, every runner would repeat the same requests.
-            let check = || preflight::check(&self.load.phases, &run.target, &run.job.stop, live);
-            self.preflight_warnings = run.target.without_scripted_responses(check)?;
+        match &mut self.load.role {
+            Role::Standalone(Preparation::Preflight) => {
+                let check =
+                    || preflight::check(&self.load.phases, &run.target, &run.job.stop, live);
+                self.preflight_warnings = run.target.without_scripted_responses(check)?;
+            }
+            Role::Standalone(Preparation::Check(probes)) => {
+                for phase in &mut self.load.phases {
+                    probes.send(phase, run, live)?;
+                }
+            }
+            Role::Runner(_) => {}
         }
         if let Some(granted) = &run.granted {
             live.print_message(&format!("granted to plugins: {granted}"));
@@ -253,7 +264,7 @@ impl Measurement for LoadMeasurement<'_> {
         self.wait_for_group(run)?;
         let is_standalone = self.load.is_standalone();
         let launcher = match &mut self.load.role {
-            Role::Standalone => None,
+            Role::Standalone(_) => None,
             Role::Runner(member) => member.listener.take(),
         };
         if run.period.is_monitored()
@@ -286,7 +297,7 @@ impl Measurement for LoadMeasurement<'_> {
     fn report(&mut self, run: &mut Run, _: &LiveView) -> Result<Option<Measured>, ExitError> {
         let mut generators = self.load.phases.iter().flat_map(|phase| &phase.generators);
         let environment = match &self.load.role {
-            Role::Standalone => Vec::new(),
+            Role::Standalone(_) => Vec::new(),
             Role::Runner(member) => member.environment.clone(),
         };
         let facts = run.facts(generators.clone().map(|entry| &*entry.plugin), environment);
@@ -297,7 +308,9 @@ impl Measurement for LoadMeasurement<'_> {
             .findings
             .extend(required_grants::simulator_access_finding(&missing_grants));
         run.add_threshold_data(&mut report, &phases);
-        self.probes.add_to(&mut report, run);
+        if let Role::Standalone(Preparation::Check(probes)) = &self.load.role {
+            probes.add_to(&mut report, run);
+        }
         if !self.load.is_standalone()
             && let Some(entry) = generators.next()
         {
@@ -312,7 +325,7 @@ impl Measurement for LoadMeasurement<'_> {
 
     fn load_objects(&self, _: &Run) -> LoadObjects {
         match self.load.role {
-            Role::Standalone => self.gate.load_objects().clone(),
+            Role::Standalone(_) => self.gate.load_objects().clone(),
             Role::Runner(_) => LoadObjects::default(),
         }
     }

@@ -46,10 +46,6 @@ pub fn plan(
         check_kinds(&job, phases, cluster)?;
     }
     let (description, mut intents) = describe(heading, phases, runners, cluster.is_some());
-    if job.is_check && !intents.has_failed() {
-        // Every name that the check writes contains the run's ID, so a sample stands for all requests.
-        intents.clear_caveats();
-    }
     if job.deletes_load_objects && !job.cleanup.keep {
         let created = job
             .setup

@@ -14,7 +14,7 @@ use super::PlannedLoad;
 use crate::load::phases::PreparedPhase;
 
 /// Returns the warnings that apply to every kind of run.
-pub fn threshold_warnings(job: &Job) -> Vec<String> {
+pub fn threshold_warnings(job: &Job, measures_round_trip: bool) -> Vec<String> {
     let mut warnings = Vec::new();
     for threshold in &job.thresholds {
         warnings.extend(threshold.ratio_warning());
@@ -22,7 +22,7 @@ pub fn threshold_warnings(job: &Job) -> Vec<String> {
         // A Prometheus query can have any name and labels.
         if job.prometheus.is_none() {
             warnings.extend(server_metric_warning(threshold, job.server));
-            if threshold.is_on(metric::ROUND_TRIP) && !job.is_check {
+            if threshold.is_on(metric::ROUND_TRIP) && !measures_round_trip {
                 let expression = threshold.expression();
                 warnings.push(format!("threshold `{expression}` cannot be evaluated: only `kperf-host check` measures the round trip"));
             }
