@@ -3,18 +3,19 @@
 //! However the plugin ends (it returns, fails, traps, loops or is interrupted), its results are preserved, and the
 //! objects that it created are deleted within a bounded time.
 //!
-//! Each interface that a benchmark imports is implemented by the submodule of the same name; `background_load`
-//! implements `load`.
+//! [`host`] has one part for each interface that a benchmark imports.
 
 mod api_server_monitoring;
 mod background_load;
+mod call_failure;
+mod change_guard;
 mod checkpoints;
 mod cluster_operations;
 mod component_observer;
 mod descriptors;
 mod dry_run;
 mod grant_preflight;
-mod host_state;
+mod host;
 mod impact_and_diagnosis;
 mod kperf_bench_output;
 mod measured_work;
@@ -34,6 +35,7 @@ mod run_context;
 mod run_namespace;
 mod server_version;
 mod settings;
+mod shared;
 mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;

@@ -1,6 +1,6 @@
 //! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
 
-pub(super) mod readiness_polling;
+mod readiness_polling;
 mod sampler;
 
 use std::{
@@ -25,22 +25,24 @@ use kperf_results::{
     names::code,
     threshold::ThresholdSpec,
 };
+use kperf_run::Run;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{
         Answered, Bucket, Evaluation, Measure, OpenObserver, Part, ProbeHandle, ReadingHandle,
-        ServersHost,
     },
     failure,
 };
 use tokio::sync::{Mutex, OnceCell, OwnedSemaphorePermit, Semaphore};
 
-use self::sampler::Sampler;
+use self::{readiness_polling::Probes, sampler::Sampler};
 use super::{
-    checkpoints::{Checkpoints, Span, overlap, sending_span},
-    component_observer,
-    host_state::{Host, unless_stopped},
+    call_failure::unless_stopped,
+    checkpoints::{Checkpoints, RequestLog, Span, overlap, sending_span},
+    component_observer::Observers,
     plugin_thresholds::PluginThresholds,
+    run_namespace::RunSetup,
+    shared::Shared,
 };
 
 /// Each open reading holds a copy of all server counters.
@@ -50,9 +52,35 @@ const MAX_CHECKPOINTS: usize = 1000;
 /// Servers count a request when its handler returns, which may be after the client has received the response.
 const SETTLE_DELAY: Duration = Duration::from_millis(20);
 
-#[async_trait]
-impl ServersHost for Host {
-    async fn read_servers(&self) -> Result<Box<dyn ReadingHandle>, Failure> {
+pub(super) struct ServerMonitoring {
+    request_log: Arc<RequestLog>,
+    servers: Arc<Servers>,
+    classes: Arc<SeriesClasses>,
+    targets_simulator: bool,
+    stop: StopSignal,
+    observers: Observers,
+    probes: Probes,
+}
+
+impl ServerMonitoring {
+    pub(super) fn new(
+        run: &Run,
+        shared: &Shared,
+        setup: &Arc<RunSetup>,
+        servers: &Arc<Servers>,
+    ) -> Self {
+        Self {
+            request_log: Arc::clone(&shared.request_log),
+            servers: Arc::clone(servers),
+            classes: Arc::clone(&run.classes),
+            targets_simulator: run.has_own_simulator(),
+            stop: shared.session.stop().clone(),
+            observers: Observers::new(run, shared, setup),
+            probes: Probes::new(shared.session.cluster().client().clone()),
+        }
+    }
+
+    pub(super) async fn read_servers(&self) -> Result<Box<dyn ReadingHandle>, Failure> {
         let permit = acquire_handle_permit(&self.servers.readings, MAX_READINGS, "readings")?;
         let mode = match self.servers.needs_samples.load(Ordering::Relaxed) {
             true => ServerMetrics::ForThresholds,
@@ -66,19 +94,19 @@ impl ServersHost for Host {
         };
         Ok(Box::new(Reading {
             servers: Arc::clone(&self.servers),
-            classes: Arc::clone(&self.loads.classes),
+            classes: Arc::clone(&self.classes),
             sampler: Sampler::start(self.servers.scraper().await.clone(), observations),
             _permit: permit,
         }))
     }
 
-    async fn checkpoint(&self, timeout_ms: u64) -> Result<(), Failure> {
+    pub(super) async fn checkpoint(&self, timeout_ms: u64) -> Result<(), Failure> {
         let servers = Arc::clone(&self.servers);
         if servers.checkpoint_count.fetch_add(1, Ordering::Relaxed) >= MAX_CHECKPOINTS {
             let message = format!("too many checkpoints: the limit is {MAX_CHECKPOINTS}");
             return Err(failure("too-many", message));
         }
-        self.loads.request_log.enable();
+        self.request_log.enable();
         let scrape = tokio::spawn(async move {
             // The lock keeps the checkpoints in order, and makes a diagnosis wait for this one.
             let mut checkpoints = servers.checkpoints.lock().await;
@@ -86,18 +114,21 @@ impl ServersHost for Host {
             checkpoints.add(servers.scrape_instances().await);
         });
         let wait = tokio::time::timeout(Duration::from_millis(timeout_ms), scrape);
-        self.unless_stopped(async {
+        unless_stopped(&self.stop, async {
             wait.await.ok();
             Ok(())
         })
         .await
     }
 
-    async fn create_observer(&self, component: Option<String>) -> Result<OpenObserver, Failure> {
-        component_observer::create(self, component.as_deref())
+    pub(super) async fn create_observer(
+        &self,
+        component: Option<String>,
+    ) -> Result<OpenObserver, Failure> {
+        self.observers.create(component.as_deref())
     }
 
-    async fn probe(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
+    pub(super) async fn probe(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
         self.probes.start(every_ms)
     }
 }

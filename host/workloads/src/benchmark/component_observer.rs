@@ -15,6 +15,7 @@ use kperf_monitoring::{
 };
 use kperf_process::shutdown::Shutdown;
 use kperf_report::{Finding, Severity};
+use kperf_run::Run;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Observation, ObserverHandle, OpenObserver},
@@ -22,15 +23,22 @@ use kperf_runtime::{
 };
 use parking_lot::Mutex;
 use run_result::time_series::DOCUMENT_NAME;
-use tokio::{sync::OwnedSemaphorePermit, time::timeout};
-
-use super::{
-    api_server_monitoring::{acquire_handle_permit, to_measures},
-    host_state::{Host, unless_stopped},
-    plugin_thresholds::PluginThresholds,
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::timeout,
 };
 
-pub(super) const MAX_OBSERVERS: usize = 16;
+use self::plugin_component::ComponentResolver;
+use super::{
+    api_server_monitoring::{acquire_handle_permit, to_measures},
+    call_failure::unless_stopped,
+    measured_work::WorkTracker,
+    plugin_thresholds::PluginThresholds,
+    run_namespace::RunSetup,
+    shared::Shared,
+};
+
+const MAX_OBSERVERS: usize = 16;
 /// How long a plugin's component may be unreachable at the start of a period.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(6);
 /// The load of a part may already be running, so a slow component must not delay the plugin.
@@ -58,28 +66,59 @@ struct PluginObserver {
     _permit: OwnedSemaphorePermit,
 }
 
-pub(super) fn create(host: &Host, entry: Option<&str>) -> Result<OpenObserver, Failure> {
-    let permit = acquire_handle_permit(&host.observers, MAX_OBSERVERS, "observers")?;
-    let specs = entry.map(|entry| plugin_component::resolve(host, entry));
-    let components = match (specs.transpose()?, &host.observation) {
-        (Some(specs), _) if !host.benchmark.is_dry_run() => {
-            Components::Plugin(Box::new(host.target.clone()), specs, host.shutdown.clone())
+/// Creates the observers of a plugin.
+pub(super) struct Observers {
+    work: Arc<WorkTracker>,
+    permits: Arc<Semaphore>,
+    resolver: ComponentResolver,
+    is_dry_run: bool,
+    target: Target,
+    observation: Option<Arc<kperf_run::Observation>>,
+    thresholds: PluginThresholds,
+    classes: Arc<SeriesClasses>,
+    stop: StopSignal,
+    shutdown: Shutdown,
+}
+
+impl Observers {
+    pub(super) fn new(run: &Run, shared: &Shared, setup: &Arc<RunSetup>) -> Self {
+        Self {
+            work: Arc::clone(&shared.work),
+            permits: Arc::new(Semaphore::new(MAX_OBSERVERS)),
+            resolver: ComponentResolver::new(shared, setup),
+            is_dry_run: shared.benchmark.is_dry_run(),
+            target: run.target.server.clone(),
+            observation: shared.observation.clone(),
+            thresholds: shared.thresholds.clone(),
+            classes: Arc::clone(&run.classes),
+            stop: shared.session.stop().clone(),
+            shutdown: run.target.shutdown.clone(),
         }
-        (None, Some(observation)) => Components::User(Arc::clone(observation)),
-        _ => Components::None,
-    };
-    Ok(Box::new(PluginObserver {
-        components,
-        period: None,
-        part: None,
-        warning_codes: Vec::new(),
-        single_requests: Arc::clone(&host.work.single_requests),
-        single_request_bounds: Default::default(),
-        thresholds: host.thresholds.clone(),
-        classes: Arc::clone(&host.loads.classes),
-        stop: host.session.stop().clone(),
-        _permit: permit,
-    }))
+    }
+
+    pub(super) fn create(&self, entry: Option<&str>) -> Result<OpenObserver, Failure> {
+        let permit = acquire_handle_permit(&self.permits, MAX_OBSERVERS, "observers")?;
+        let specs = entry.map(|entry| self.resolver.resolve(entry));
+        let components = match (specs.transpose()?, &self.observation) {
+            (Some(specs), _) if !self.is_dry_run => {
+                Components::Plugin(Box::new(self.target.clone()), specs, self.shutdown.clone())
+            }
+            (None, Some(observation)) => Components::User(Arc::clone(observation)),
+            _ => Components::None,
+        };
+        Ok(Box::new(PluginObserver {
+            components,
+            period: None,
+            part: None,
+            warning_codes: Vec::new(),
+            single_requests: Arc::clone(&self.work.single_requests),
+            single_request_bounds: Default::default(),
+            thresholds: self.thresholds.clone(),
+            classes: Arc::clone(&self.classes),
+            stop: self.stop.clone(),
+            _permit: permit,
+        }))
+    }
 }
 
 impl Components {

@@ -1,19 +1,10 @@
 //! The preview of a benchmark, for its dry run and for the consent to change existing objects.
-//!
-//! In a dry run a plugin declares a change or attempts it: the host denies the attempt and records it. The host also
-//! records what the plugin lists and watches, and the loads that it validates. Before its set-up, a real run can declare
-//! changes too, so that their grants are checked in time.
 
-use std::{collections::BTreeSet, rc::Rc, sync::atomic::Ordering::Relaxed};
+use std::{collections::BTreeSet, rc::Rc};
 
 use kperf_cluster::{
-    Operation, RunId,
-    access::{
-        grant::{Grant, Verb},
-        policy::Policy,
-        rbac_preflight::Permission,
-    },
-    observe::ComponentSpec,
+    RunId,
+    access::{grant::Grant, policy::Policy},
     provisioning::nodepool,
     run_preview::Intents,
 };
@@ -35,13 +26,11 @@ use kperf_run::{
     signals::{self, EarlyExit},
     target::{RunTarget, TargetChoice},
 };
-use kperf_runtime::{Failure, benchmark::Kind};
-use serde_json::Value;
 
 use self::silent::silent_dry_run;
 pub use self::silent::{validate_silently, writes};
 use super::{
-    Benchmark, grant_preflight, host_state::Host, measurement::BenchmarkWorkload,
+    Benchmark, change_guard::Declarations, grant_preflight, measurement::BenchmarkWorkload,
     virtual_nodes::eks,
 };
 use crate::{
@@ -54,106 +43,6 @@ use crate::{
 };
 
 mod silent;
-
-pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
-const MAX_LOADS: usize = 32;
-/// Bounds the memory that such findings use.
-const MAX_FAILURES: usize = 20;
-
-/// The changes and loads that a plugin has declared in a dry run.
-#[derive(Default)]
-pub(super) struct Declarations {
-    pub(super) intents: Intents,
-    /// The plugin's own components, if they need more than its grants.
-    pub(super) components: Vec<ComponentSpec>,
-    /// The phases are scaled to the load of all runners together.
-    loads: Vec<(String, Vec<PreparedPhase>)>,
-    /// Whether the plugin attempted a write that was not a mere declaration.
-    pub(super) has_attempted_write: bool,
-    has_node_pool: bool,
-    can_abort: bool,
-    /// Whether the plugin passed a silent dry run.
-    has_passed: bool,
-    /// Whether the plugin ended a silent dry run by returning the denial of a write.
-    has_ended_at_write: bool,
-    /// Why a silent dry run ended before the plugin had declared everything.
-    failure: Option<String>,
-    /// The ID of a silent dry run.
-    run_id: String,
-    /// The error of a plugin that rejected its configuration in a silent dry run.
-    config_error: Option<String>,
-    rendered_digest: Option<Value>,
-    keeps_objects: bool,
-    /// The warnings among the findings of the dry run.
-    warnings: Vec<String>,
-}
-
-impl Host {
-    /// Like [`Host::check_can_modify`], but also records the operation in a dry run.
-    pub(super) fn check_can_perform(
-        &self,
-        operation: impl FnOnce() -> Operation,
-    ) -> Result<(), Failure> {
-        if self.benchmark.is_dry_run() {
-            self.declared.lock().intents.add_operation(&operation());
-        }
-        self.check_can_modify()
-    }
-
-    pub(super) fn declare_access(&self, verbs: &[Verb], gvk: &Kind, namespace: &str) {
-        if self.benchmark.is_dry_run() {
-            let intents = &mut self.declared.lock().intents;
-            for &verb in verbs {
-                intents.add_access(verb, &gvk.api_version, &gvk.kind, namespace);
-            }
-        }
-    }
-
-    pub(super) fn declare_node_pool(&self) {
-        if self.benchmark.is_dry_run() {
-            let mut declared = self.declared.lock();
-            declared.has_node_pool = true;
-            // Of the permissions for a pool, the plugin needs a grant only for this one.
-            let creation = Permission::new(&["create"], "", "nodes", false);
-            declared.intents.add_host_permissions(&[creation], "");
-        }
-    }
-
-    pub(super) fn declare_load(&self, name: String, mut specs: Vec<PreparedPhase>) {
-        if !self.benchmark.is_dry_run() {
-            return;
-        }
-        // The plugin has built the profile, so the user knows only the name of the load.
-        for entry in specs.iter_mut().flat_map(|spec| &mut spec.generators) {
-            entry.location = format!("load `{name}`");
-        }
-        let mut declared = self.declared.lock();
-        if declared.loads.len() < MAX_LOADS {
-            declared.loads.push((name, specs));
-        } else {
-            let caveat =
-                format!("the dry run examined only the benchmark's first {MAX_LOADS} loads");
-            declared.intents.add_caveat(caveat);
-            declared.intents.has_unexamined_loads = true;
-        }
-    }
-
-    pub(super) fn declare_incomplete(&self, reason: &str) {
-        let intents = &mut self.declared.lock().intents;
-        if !intents.has_failed() || intents.caveats().len() < MAX_FAILURES {
-            intents.add_failure(kperf_text::one_line(reason, 1000));
-        }
-    }
-
-    pub(super) fn take_declared(&self) -> Declarations {
-        let mut declared = std::mem::take(&mut *self.declared.lock());
-        declared.rendered_digest = self.recorder.rendered_digest();
-        declared.keeps_objects = self.keeps_objects();
-        declared.warnings = self.recorder.warnings();
-        declared.can_abort = self.thresholds.can_abort.load(Relaxed);
-        declared
-    }
-}
 
 /// Runs the plugin with all its writes denied, and returns what it has declared.
 pub(super) fn run(

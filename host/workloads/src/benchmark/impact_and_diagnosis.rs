@@ -1,11 +1,18 @@
 //! `run.impact`, `run.diagnose` and `run.report-diagnosis`: selects a benchmark's data for [`kperf_monitoring::diagnosis`], and
 //! converts the results to the records of the plugin interface.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use kperf_formats::latency_component::Component;
-use kperf_monitoring::diagnosis::{
-    Breakdown, ClientTotals, Diagnosis, Impact, Load, Period, RequestStats, Window,
+use kperf_monitoring::{
+    diagnosis::{
+        Breakdown, ClientTotals, Diagnosis, Impact, Load, Period, RequestStats, StageTimes, Window,
+    },
+    server_metrics::request_labels::SeriesClasses,
 };
 use kperf_report::{Phase, Severity};
 use kperf_results::{
@@ -13,20 +20,52 @@ use kperf_results::{
     names::{code, metric},
     report_builder::{self, ExtraResults, MeasuredPhase},
 };
+use kperf_run::Run;
 use kperf_runtime::{
     Failure,
     benchmark::{self as wit, ComponentTime, DiagnosisFinding, LoadImpact},
     failure,
 };
+use parking_lot::Mutex;
 
 use super::{
-    checkpoints::{Span, overlap, sending_span},
-    host_state::Host,
+    api_server_monitoring::Servers,
+    checkpoints::{RequestLog, Span, overlap, sending_span},
+    part_results::PartResults,
+    result_recorder::Recorder,
+    shared::Shared,
 };
 
 const MAX_STORED_DIAGNOSES: usize = 256;
 
-impl Host {
+pub(super) struct Diagnoser {
+    recorder: Arc<Recorder>,
+    request_log: Arc<RequestLog>,
+    servers: Arc<Servers>,
+    parts: Arc<PartResults>,
+    classes: Arc<SeriesClasses>,
+    targets_simulator: bool,
+    /// Whether runners share each load.
+    is_split: bool,
+    /// The details of the latest diagnoses, each with its added times. The record that a plugin passes back to
+    /// `report-diagnosis` has no field for them.
+    diagnosed_stages: Mutex<VecDeque<(Vec<f64>, StageTimes)>>,
+}
+
+impl Diagnoser {
+    pub(super) fn new(run: &Run, shared: &Shared, servers: &Arc<Servers>) -> Self {
+        Self {
+            recorder: Arc::clone(&shared.recorder),
+            request_log: Arc::clone(&shared.request_log),
+            servers: Arc::clone(servers),
+            parts: Arc::clone(&shared.thresholds.parts),
+            classes: Arc::clone(&run.classes),
+            targets_simulator: run.has_own_simulator(),
+            is_split: shared.benchmark.split_between.is_some(),
+            diagnosed_stages: Mutex::default(),
+        }
+    }
+
     pub(super) fn measure_impact(&self, part: &str, baseline: &str) -> Result<LoadImpact, Failure> {
         let (phases, baseline_phases) =
             (self.finished_phases(part)?, self.finished_phases(baseline)?);
@@ -73,7 +112,7 @@ impl Host {
         let measured = Breakdown::new(&load, &window, baseline.as_ref());
         let diagnosis = Diagnosis::new(&measured);
         let times = diagnosis.added.iter().map(|(_, seconds)| seconds);
-        let mut stages = self.loads.diagnosed_stages.lock();
+        let mut stages = self.diagnosed_stages.lock();
         stages.push_front((times.collect(), diagnosis.added_stages.clone()));
         stages.truncate(MAX_STORED_DIAGNOSES);
         let components = diagnosis
@@ -106,7 +145,7 @@ impl Host {
             findings: findings.collect(),
         };
         // A mean hides the short pause that makes a percentile fail.
-        if let Some(explanation) = self.thresholds.parts.inconclusive(part) {
+        if let Some(explanation) = self.parts.inconclusive(part) {
             diagnosis.is_generator_limited |= explanation.is_generator_limited;
             diagnosis.findings.push(DiagnosisFinding {
                 severity: Severity::Warning.to_string(),
@@ -132,7 +171,7 @@ impl Host {
                 labels.clone(),
             );
             if time.component == Component::ApiServer.as_str() {
-                let diagnosed = self.loads.diagnosed_stages.lock();
+                let diagnosed = self.diagnosed_stages.lock();
                 let times =
                     Vec::from_iter(diagnosis.components.iter().map(|time| time.added_seconds));
                 let found = diagnosed.iter().find(|(other, _)| *other == times);
@@ -165,10 +204,7 @@ impl Host {
 
     fn finished_phases(&self, part: &str) -> Result<Vec<MeasuredPhase>, Failure> {
         let (phases, _) = self.recorder.part(part);
-        if phases.is_empty()
-            && self.benchmark.split_between.is_some()
-            && self.recorder.expects_phase(part)
-        {
+        if phases.is_empty() && self.is_split && self.recorder.expects_phase(part) {
             let message =
                 format!("`{part}` has ended, but its runners report only at the end of the load");
             return Err(failure("pending", message));
@@ -181,7 +217,7 @@ impl Host {
     }
 
     fn load_of<'a>(&self, phases: &'a [MeasuredPhase]) -> Load<'a> {
-        let classes = &self.loads.classes;
+        let classes = &self.classes;
         Load::new(phases.iter().map(|phase| &phase.report), |series| {
             classes.key(series)
         })
@@ -222,7 +258,7 @@ impl Host {
             .window(part.unwrap_or((UNIX_EPOCH, UNIX_EPOCH)))
             .await?;
         let mut add = |series: &str, totals: &ClientTotals, fraction: f64| {
-            if let Some(key) = self.loads.classes.key(series) {
+            if let Some(key) = self.classes.key(series) {
                 window
                     .sent
                     .entry(key)
@@ -230,7 +266,7 @@ impl Host {
                     .add_scaled(totals, fraction);
             }
         };
-        for (series, totals) in self.loads.request_log.totals(bounds) {
+        for (series, totals) in self.request_log.totals(bounds) {
             add(&series, &totals, 1.0);
         }
         for phase in self.recorder.phases_without_intervals() {

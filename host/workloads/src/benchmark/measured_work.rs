@@ -15,15 +15,15 @@ use std::{
     },
 };
 
-use kperf_cluster::api::ApiFailure;
+use kperf_cluster::{Session, api::ApiFailure};
 use kperf_monitoring::observe::Work;
 use kperf_report::{ConditionKind, Severity};
 use kperf_results::names::code;
-use kperf_run::{Opening, Period};
+use kperf_run::{Observation, Opening, Period, Run};
 use kperf_runtime::Failure;
 use parking_lot::Mutex;
 
-use super::host_state::{Host, to_plugin_failure};
+use super::{Benchmark, call_failure::to_plugin_failure, result_recorder::Recorder};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Stage {
@@ -39,8 +39,13 @@ enum Stage {
     CleaningUp,
 }
 
-#[derive(Default)]
-pub(super) struct WorkState {
+/// Follows the stages of a benchmark, and opens and closes the period accordingly.
+pub(super) struct WorkTracker {
+    benchmark: Arc<Benchmark>,
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    observation: Option<Arc<Observation>>,
+    period: Period,
     stage: Mutex<Stage>,
     /// Each [`MeasuredWork`] has a clone.
     running: Arc<()>,
@@ -57,17 +62,37 @@ pub(super) struct MeasuredWork {
     _running: Arc<()>,
 }
 
-impl Host {
+impl WorkTracker {
+    pub(super) fn new(
+        run: &Run,
+        benchmark: &Arc<Benchmark>,
+        session: &Arc<Session>,
+        recorder: &Arc<Recorder>,
+        observation: Option<Arc<Observation>>,
+    ) -> Self {
+        Self {
+            benchmark: Arc::clone(benchmark),
+            session: Arc::clone(session),
+            recorder: Arc::clone(recorder),
+            observation,
+            period: run.period.clone(),
+            stage: Mutex::default(),
+            running: Arc::default(),
+            has_unmeasured_work: AtomicBool::new(false),
+            single_requests: Arc::default(),
+        }
+    }
+
     /// Follows the user's set-up, which may install the observed components.
     pub(super) async fn open_period(&self, opening: Opening) {
         if self.benchmark.is_dry_run() {
             return;
         }
         self.session.retries().clear();
-        self.work.has_unmeasured_work.store(false, Relaxed);
+        self.has_unmeasured_work.store(false, Relaxed);
         self.period.open_provisionally(opening).await;
         let is_marked = self.benchmark.plugin.manifest().declarations.setup.marked;
-        if !is_marked && *self.work.stage.lock() != Stage::SettingUp {
+        if !is_marked && *self.stage.lock() != Stage::SettingUp {
             self.period.confirm_start();
         }
     }
@@ -94,14 +119,14 @@ impl Host {
 
     /// A warm-up shows that the plugin's earlier activity was set-up, even if the plugin has not marked it.
     async fn start_measured_work(&self, has_warm_up: bool) -> MeasuredWork {
-        let previous = mem::replace(&mut *self.work.stage.lock(), Stage::Measuring);
+        let previous = mem::replace(&mut *self.stage.lock(), Stage::Measuring);
         let opens = match previous {
             Stage::AfterNodePool | Stage::SettingUp => true,
             Stage::Starting | Stage::Writing => has_warm_up,
             Stage::Measuring | Stage::CleaningUp => false,
         };
         if opens {
-            self.work.has_unmeasured_work.store(false, Relaxed);
+            self.has_unmeasured_work.store(false, Relaxed);
             self.period.cancel_start().await;
         } else if previous == Stage::CleaningUp {
             self.period.resume();
@@ -111,16 +136,16 @@ impl Host {
         }
         MeasuredWork {
             period_to_open: opens.then(|| self.period.clone()),
-            _running: Arc::clone(&self.work.running),
+            _running: Arc::clone(&self.running),
         }
     }
 
     /// A set-up between measured work does not end the period, because waits and pauses that count may follow it.
     pub(super) async fn enter_setup(&self) {
-        let stage = *self.work.stage.lock();
+        let stage = *self.stage.lock();
         match stage {
             Stage::Starting | Stage::AfterNodePool | Stage::Writing => {
-                *self.work.stage.lock() = Stage::SettingUp;
+                *self.stage.lock() = Stage::SettingUp;
                 self.period.cancel_start().await;
             }
             Stage::Measuring => self.add_unmeasured_work(),
@@ -129,11 +154,11 @@ impl Host {
     }
 
     pub(super) async fn enter_cleanup(&self) {
-        let stage = *self.work.stage.lock();
+        let stage = *self.stage.lock();
         match stage {
-            _ if Arc::strong_count(&self.work.running) > 1 => self.add_unmeasured_work(),
+            _ if Arc::strong_count(&self.running) > 1 => self.add_unmeasured_work(),
             Stage::Starting | Stage::Writing | Stage::Measuring => {
-                *self.work.stage.lock() = Stage::CleaningUp;
+                *self.stage.lock() = Stage::CleaningUp;
                 self.period.close_provisionally().await;
             }
             Stage::AfterNodePool | Stage::SettingUp | Stage::CleaningUp => {}
@@ -142,9 +167,9 @@ impl Host {
 
     /// Precedes a write outside a load or a bulk.
     pub(super) async fn start_single_write(&self) {
-        let stage = *self.work.stage.lock();
+        let stage = *self.stage.lock();
         if matches!(stage, Stage::Starting | Stage::AfterNodePool) {
-            *self.work.stage.lock() = Stage::Writing;
+            *self.stage.lock() = Stage::Writing;
         }
         if stage == Stage::AfterNodePool {
             self.open_period(Opening::AfterPreparation).await;
@@ -154,12 +179,12 @@ impl Host {
     /// Precedes the creation or the deletion of a node pool, whose requests are partly those of kwok.
     pub(super) async fn start_node_pool_work(&self) {
         self.add_unknown_requests();
-        let stage = *self.work.stage.lock();
+        let stage = *self.stage.lock();
         if stage != Stage::CleaningUp {
             self.add_unmeasured_work();
         }
         if stage == Stage::Starting {
-            *self.work.stage.lock() = Stage::AfterNodePool;
+            *self.stage.lock() = Stage::AfterNodePool;
             self.period.cancel_start().await;
         }
     }
@@ -175,7 +200,7 @@ impl Host {
     }
 
     pub(super) fn add_single_requests(&self, added: Work) {
-        let mut total = self.work.single_requests.lock();
+        let mut total = self.single_requests.lock();
         *total = *total + added;
         if let Some(observation) = &self.observation {
             observation.add_unmeasured(added);
@@ -190,15 +215,13 @@ impl Host {
     }
 
     fn add_unmeasured_work(&self) {
-        self.work.has_unmeasured_work.store(true, Relaxed);
+        self.has_unmeasured_work.store(true, Relaxed);
     }
 
     /// Follows the end of the plugin, when the period cannot be opened again.
     pub(super) fn report_unmeasured_work(&self) {
-        let is_only_setup = *self.work.stage.lock() == Stage::SettingUp;
-        if self.period.is_monitored()
-            && (is_only_setup || self.work.has_unmeasured_work.load(Relaxed))
-        {
+        let is_only_setup = *self.stage.lock() == Stage::SettingUp;
+        if self.period.is_monitored() && (is_only_setup || self.has_unmeasured_work.load(Relaxed)) {
             self.recorder
                 .record(ConditionKind::ScrapesCoverUnmeasuredWork);
             let message = "the scraped metrics of the whole run also cover unmeasured work, such as a warm-up or a deletion";

@@ -17,8 +17,9 @@ use kperf_run::{
 
 use super::{
     Benchmark,
-    dry_run::{self, Declarations},
-    host_state::Host,
+    change_guard::Declarations,
+    dry_run,
+    host::Host,
     kperf_bench_output::CoreCounts,
     plugin_execution::{self, PluginOutcome},
     result_recorder::RunInfo,
@@ -62,7 +63,7 @@ impl Workload for BenchmarkWorkload {
 
     fn open(self, run: &Run, live: &LiveView) -> Result<Self::Measurement, ExitError> {
         let host = Host::new(run, self.benchmark, self.plugins, live)?;
-        print_start(run, &host.benchmark, live);
+        print_start(run, &host.shared.benchmark, live);
         Ok(BenchmarkMeasurement {
             host: Arc::new(host),
             declarations: self.declarations,
@@ -100,15 +101,15 @@ pub(super) struct BenchmarkMeasurement {
 
 impl Measurement for BenchmarkMeasurement {
     fn creates_objects(&self) -> bool {
-        !self.host.benchmark.is_dry_run()
+        !self.host.shared.benchmark.is_dry_run()
     }
 
     fn apply_setup(&mut self, run: &Run, live: &LiveView) -> Result<(), ExitError> {
-        self.host.start_setup(run, live)
+        self.host.setup.start(run, live)
     }
 
     fn prepare(&mut self, run: &Run, _: &LiveView) -> Result<(), ExitError> {
-        if self.host.benchmark.kperf.is_some() {
+        if self.host.shared.benchmark.kperf.is_some() {
             self.cores = Some(
                 run.runtime()?
                     .block_on(CoreCounts::scrape(&run.target.server, &run.target.shutdown)),
@@ -119,13 +120,13 @@ impl Measurement for BenchmarkMeasurement {
 
     fn measure(&mut self, run: &mut Run, live: &mut LiveView) -> Result<(), ExitError> {
         let (host, runtime) = (&self.host, run.runtime()?);
-        if !host.is_setup_deferred() {
-            runtime.block_on(host.open_period(Opening::Now));
+        if !host.setup.is_deferred() {
+            runtime.block_on(host.shared.work.open_period(Opening::Now));
         }
         let outcome = runtime.block_on(plugin_execution::run_plugin(host, run));
-        host.stop_loads(runtime);
-        run.job.cleanup.keep |= host.keeps_objects();
-        if let Some(error) = host.setup_error.lock().take() {
+        host.loads.stop(runtime);
+        run.job.cleanup.keep |= host.shared.keeps_objects();
+        if let Some(error) = host.setup.take_error() {
             return Err(error);
         }
         self.ended = Some((outcome, run.epoch.elapsed()));
@@ -139,8 +140,8 @@ impl Measurement for BenchmarkMeasurement {
         let Some((outcome, elapsed)) = self.ended.take() else {
             return Ok(None);
         };
-        let (host, benchmark) = (&self.host, &self.host.benchmark);
-        host.report_unmeasured_work();
+        let (host, benchmark) = (&self.host, &self.host.shared.benchmark);
+        host.shared.work.report_unmeasured_work();
         // A built-in plugin rejects these flags before it starts.
         if !benchmark.plugin.is_trusted()
             && !benchmark.is_dry_run()
@@ -152,9 +153,12 @@ impl Measurement for BenchmarkMeasurement {
                 .input_warnings
                 .extend(&benchmark.warnings_without_load);
         }
-        let (phases, mut results, run_info) = host.recorder.take(elapsed, outcome.report(host));
-        retry_report::report(&host.session.retries().by_class(), &mut results);
-        let missing_grants = host.session.gate().missing_grants();
+        let (phases, mut results, run_info) = host
+            .shared
+            .recorder
+            .take(elapsed, outcome.report(&host.shared));
+        retry_report::report(&host.shared.session.retries().by_class(), &mut results);
+        let missing_grants = host.shared.session.gate().missing_grants();
         // Built-in plugins declare their reads in namespaces that a dry run cannot create, and so does not own.
         if !(benchmark.plugin.is_trusted() && benchmark.is_dry_run()) {
             results
@@ -163,10 +167,10 @@ impl Measurement for BenchmarkMeasurement {
         }
         let facts = run_facts(run, host, &run_info);
         let mut report = report_builder::build(&facts, &phases, results);
-        host.thresholds.planned.describe_metrics(&mut report);
+        host.shared.thresholds.planned.describe_metrics(&mut report);
         run.add_threshold_data(&mut report, &phases);
         run.add_target_to_runner_advice(&mut report);
-        let lacks_consent = !outcome.is_pass() && host.session.has_denied_foreign_change();
+        let lacks_consent = !outcome.is_pass() && host.shared.session.has_denied_foreign_change();
         let mut exit = if outcome.is_invalid_config() || lacks_consent {
             Exit::Usage
         } else {
@@ -185,7 +189,8 @@ impl Measurement for BenchmarkMeasurement {
             }
         }
         if benchmark.is_dry_run() && outcome.is_pass() {
-            self.declarations.get_or_init(|| host.take_declared());
+            self.declarations
+                .get_or_init(|| host.shared.take_declared());
         } else if benchmark.is_dry_run() {
             // A failed dry run prints only the reason for the failure.
             run.job.summary_on_stderr = true;
@@ -199,8 +204,8 @@ impl Measurement for BenchmarkMeasurement {
     }
 
     fn load_objects(&self, run: &Run) -> LoadObjects {
-        let benchmark = &self.host.benchmark;
-        let mut objects = self.host.session.gate().load_objects().clone();
+        let benchmark = &self.host.shared.benchmark;
+        let mut objects = self.host.shared.session.gate().load_objects().clone();
         objects.is_deletion_requested |= run.job.deletes_load_objects;
         objects.is_deletion_requested &=
             !run.job.cleanup.keep && !benchmark.is_dry_run() && !run.target.in_process_server();
@@ -214,20 +219,20 @@ impl Measurement for BenchmarkMeasurement {
     }
 
     fn delete_runners(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
-        run.clean_up_with(self.host.delete_groups(live))
+        run.clean_up_with(self.host.loads.delete_groups(live))
     }
 
     fn delete_infrastructure(&mut self, run: &Run, live: &LiveView) -> CleanupOutcome {
-        run.clean_up_with(self.host.delete_pools(live))
+        run.clean_up_with(self.host.nodes.delete_pools(live))
     }
 }
 
 fn run_facts(run: &Run, host: &Host, run_info: &RunInfo) -> RunMetadata {
-    let plugins = [&*host.benchmark.plugin].into_iter();
+    let plugins = [&*host.shared.benchmark.plugin].into_iter();
     let mut facts = run.facts(plugins, host.server_version.clone());
-    let settings = host.settings.to_facts(
-        &host.benchmark.config,
-        &host.benchmark.plugin.manifest().config_schema,
+    let settings = host.shared.settings.to_facts(
+        &host.shared.benchmark.config,
+        &host.shared.benchmark.plugin.manifest().config_schema,
         &run.id,
     );
     facts.environment.extend(settings);

@@ -10,23 +10,25 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use kperf_cluster::{
     Session,
     access::grant::Verb,
     api::Resource,
-    object_tracking::{self, ObjectRecord, TrackError, Tracker},
+    object_tracking::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
     session::stall_diagnosis::Selection,
 };
+use kperf_engine::config::Target;
 use kperf_report::{Check, LoadGeneratorStatus, Severity};
 use kperf_results::names::code;
+use kperf_run::{LiveThresholds, Run};
 use kperf_runtime::{
-    Failure, Label, async_trait,
+    Failure, Label,
     benchmark::{
         Latency, LatencySamples, LatencyThreshold, OpenLatencyRecorder, ThresholdResult,
-        TrackerHandle, TrackerOptions, TrackingHost,
+        TrackerHandle, TrackerOptions,
     },
     failure,
 };
@@ -34,11 +36,13 @@ use tokio::sync::watch;
 
 use self::{latency::TrackingPeriod, latency_monitor::LatencyMonitors};
 use super::{
+    call_failure::{to_plugin_failure, unless_stopped},
+    change_guard::ChangeGuard,
     cluster_operations::{to_api_scope, to_selection},
-    host_state::{Host, to_plugin_failure},
     object_latencies::{LatencyReporter, ObjectLatencies},
     progress::ProgressDisplay,
     result_recorder::Recorder,
+    shared::Shared,
     stalled_waits::{StalledWaits, TICK},
 };
 
@@ -51,9 +55,44 @@ const UNSCHEDULABLE_WARNING_DELAY: Duration = Duration::from_secs(10);
 /// Longer timeouts are clamped to this value, because adding them to an `Instant` could overflow.
 const MAX_TIMEOUT: Duration = Duration::from_secs(30 * 86_400);
 
-#[async_trait]
-impl TrackingHost for Host {
-    async fn report_latencies(
+pub(super) struct Tracking {
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
+    stalls: Arc<StalledWaits>,
+    guard: Arc<ChangeGuard>,
+    latencies: LatencyReporter,
+    thresholds: LiveThresholds,
+    target: Target,
+    track_options: TrackOptions,
+    /// The origin of the timestamps that the plugin sees.
+    epoch: Instant,
+    /// The same instant on the clock of the report.
+    start: SystemTime,
+}
+
+impl Tracking {
+    pub(super) fn new(run: &Run, shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            recorder: Arc::clone(&shared.recorder),
+            progress: Arc::clone(&shared.progress),
+            stalls: Arc::clone(&shared.stalls),
+            guard: Arc::clone(&shared.guard),
+            latencies: LatencyReporter::new(
+                Arc::clone(&shared.recorder),
+                run.thresholds.clone(),
+                run.start,
+            ),
+            thresholds: run.thresholds.clone(),
+            target: run.target.server.clone(),
+            track_options: TrackOptions::default(),
+            epoch: run.epoch,
+            start: run.start,
+        }
+    }
+
+    pub(super) async fn report_latencies(
         &self,
         name: String,
         labels: Vec<Label>,
@@ -62,7 +101,7 @@ impl TrackingHost for Host {
         self.latencies.report(name, labels, samples, &[])
     }
 
-    async fn report_latencies_by_arrival(
+    pub(super) async fn report_latencies_by_arrival(
         &self,
         name: String,
         labels: Vec<Label>,
@@ -72,7 +111,7 @@ impl TrackingHost for Host {
         self.latencies.report(name, labels, samples, &arrivals_ns)
     }
 
-    async fn record_latencies(
+    pub(super) async fn record_latencies(
         &self,
         name: String,
         labels: Vec<Label>,
@@ -80,7 +119,7 @@ impl TrackingHost for Host {
         Ok(Box::new(self.latencies.start(name, labels)?))
     }
 
-    async fn evaluate_latencies(
+    pub(super) async fn evaluate_latencies(
         &self,
         samples: LatencySamples,
         thresholds: Vec<LatencyThreshold>,
@@ -89,16 +128,19 @@ impl TrackingHost for Host {
             .evaluate(&thresholds, &self.recorder)
     }
 
-    async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
+    pub(super) async fn track(
+        &self,
+        options: TrackerOptions,
+    ) -> Result<Box<dyn TrackerHandle>, Failure> {
         let namespace = &options.within.namespace;
-        self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
+        self.guard
+            .declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
         let resource = self.authorize_watch(&options).await?;
         let spec = spec::from_options(&options, &resource)?;
-
         let listed_ns = self.session.ns_since_start(std::time::Instant::now());
         let started = Tracker::start(self.target.clone(), &spec, &self.track_options, self.epoch);
         let started = async { started.await.map_err(to_failure) };
-        let tracker = self.unless_stopped(started).await?;
+        let tracker = unless_stopped(self.session.stop(), started).await?;
         self.session
             .retries()
             .add("list-watch", tracker.counts().failures);
@@ -133,7 +175,7 @@ impl TrackingHost for Host {
             stalls: Arc::clone(&self.stalls),
             period: TrackingPeriod::start(self.epoch),
             monitors: LatencyMonitors::new(
-                self.loads.thresholds.clone(),
+                self.thresholds.clone(),
                 Arc::clone(&self.recorder.pauses),
                 self.epoch,
             ),
@@ -142,9 +184,7 @@ impl TrackingHost for Host {
             progress: Arc::clone(&self.progress),
         }))
     }
-}
 
-impl Host {
     /// Resolves the resource and checks the permissions here, because a tracker lists and watches outside the session.
     async fn authorize_watch(&self, options: &TrackerOptions) -> Result<Arc<Resource>, Failure> {
         let (version, kind) = (&options.of.api_version, &options.of.kind);
@@ -158,16 +198,6 @@ impl Host {
             allowed.map_err(to_plugin_failure)?;
         }
         Ok(resource)
-    }
-
-    /// Checks the watches of a stalled wait with a list, so that the wait does not time out only because they are silent. A
-    /// plugin that reads the events follows the objects itself, and lists them at their timeouts.
-    pub(super) async fn recover_stalled_watches(&self, selections: &[Arc<Selection>]) {
-        for named in self.progress.trackers() {
-            if selections.contains(&named.selection) && !named.has_event_reader.load(Relaxed) {
-                named.tracker.recover_if_stalled().await;
-            }
-        }
     }
 
     /// Warns once about unschedulable pods, regardless of how the benchmark waits for them. Never returns.
@@ -185,6 +215,19 @@ impl Host {
                     return std::future::pending().await;
                 }
             }
+        }
+    }
+}
+
+/// Checks the watches of a stalled wait with a list, so that the wait does not time out only because they are silent. A
+/// plugin that reads the events follows the objects itself, and lists them at their timeouts.
+pub(super) async fn recover_stalled_watches(
+    progress: &ProgressDisplay,
+    selections: &[Arc<Selection>],
+) {
+    for named in progress.trackers() {
+        if selections.contains(&named.selection) && !named.has_event_reader.load(Relaxed) {
+            named.tracker.recover_if_stalled().await;
         }
     }
 }

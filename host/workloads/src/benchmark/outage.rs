@@ -1,21 +1,35 @@
 //! Stops a benchmark whose API server stays unreachable for `--max-outage`.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use kperf_cluster::api::Code;
+use kperf_cluster::{Session, api::Code};
 use kperf_report::{ConditionKind, Severity};
 use kperf_results::names::code;
 use tokio::time::{sleep, timeout};
 
-use super::host_state::Host;
+use super::{result_recorder::Recorder, shared::Shared};
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl Host {
+pub(super) struct OutageMonitor {
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    max_outage: Option<Duration>,
+}
+
+impl OutageMonitor {
+    pub(super) fn new(shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            recorder: Arc::clone(&shared.recorder),
+            max_outage: shared.benchmark.max_outage,
+        }
+    }
+
     /// Never returns.
-    pub(super) async fn monitor_outages(&self) {
-        while let Some(limit) = self.benchmark.max_outage {
+    pub(super) async fn run(&self) {
+        while let Some(limit) = self.max_outage {
             // A slow response starts no outage, however short the limit is.
             let is_exceeded = self.is_unreachable().await
                 && timeout(limit, self.wait_for_server()).await.is_err();
@@ -36,7 +50,7 @@ impl Host {
 
     /// With `--max-outage`, waits until the server responds or the run is stopped.
     pub(super) async fn wait_for_server(&self) {
-        while self.benchmark.max_outage.is_some()
+        while self.max_outage.is_some()
             && !self.session.stop().is_stopped()
             && self.is_unreachable().await
         {

@@ -18,9 +18,11 @@ use kperf_runtime::{
 
 use super::{
     Benchmark,
-    host_state::Host,
+    host::Host,
+    outage::OutageMonitor,
     run_namespace::{NAMESPACE_LABEL, RUN_NAMESPACE_LABEL},
-    stalled_waits::PODS_CANNOT_START,
+    shared::Shared,
+    stalled_waits::{PODS_CANNOT_START, StallMonitor},
 };
 use crate::load::required_grants;
 
@@ -43,8 +45,10 @@ pub(super) enum PluginOutcome {
 /// Runs the plugin until it returns or the run is stopped, then terminates the programs that it started.
 pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
     let _timer = run.timeout.start(&run.job.stop);
-    let _pause_detector = host.recorder.pauses.start();
-    let benchmark = &host.benchmark;
+    let shared = &host.shared;
+    let (outages, stalls) = (OutageMonitor::new(shared), StallMonitor::new(shared));
+    let _pause_detector = shared.recorder.pauses.start();
+    let benchmark = &shared.benchmark;
     let plugin = benchmark.plugin.run_benchmark(
         run_context(run, benchmark),
         &benchmark.config,
@@ -54,20 +58,20 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
         let result = plugin.await;
         // If an outage has failed the plugin and goes on to exceed its limit, the result names the outage.
         if !result.as_ref().is_ok_and(|verdict| verdict.passed) {
-            host.wait_for_server().await;
+            outages.wait_for_server().await;
         }
         result
     };
     let outcome = tokio::select! {
         outcome = wait_for_plugin(plugin, &run.job.stop) => outcome,
-        () = host.progress.show() => PluginOutcome::Interrupted,
-        () = host.warn_if_unschedulable() => PluginOutcome::Interrupted,
-        () = host.monitor_outages() => PluginOutcome::Interrupted,
-        () = host.monitor_stalled_waits() => PluginOutcome::Interrupted,
+        () = shared.progress.show() => PluginOutcome::Interrupted,
+        () = host.tracking.warn_if_unschedulable() => PluginOutcome::Interrupted,
+        () = outages.run() => PluginOutcome::Interrupted,
+        () = stalls.run() => PluginOutcome::Interrupted,
     };
     let outcome = match outcome {
         PluginOutcome::Returned(verdict) if verdict.passed => {
-            let failed = host.recorder.failed_threshold();
+            let failed = shared.recorder.failed_threshold();
             PluginOutcome::Returned(failed.map_or(verdict, |message| Verdict {
                 passed: false,
                 message,
@@ -75,7 +79,7 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
         }
         outcome => outcome,
     };
-    host.programs.terminate_all().await;
+    host.run.programs.terminate_all().await;
     outcome
 }
 
@@ -198,34 +202,36 @@ impl PluginOutcome {
     }
 
     /// Adds the facts and findings of this outcome to the report.
-    pub(super) fn report(&self, host: &Host) -> EndReason {
+    pub(super) fn report(&self, shared: &Shared) -> EndReason {
         let add_finding = |severity, code: &str, message| {
-            host.recorder.add_final_finding(severity, code, message)
+            shared.recorder.add_final_finding(severity, code, message)
         };
-        if !host.benchmark.is_dry_run() {
-            host.recorder.report_pending_thresholds();
+        if !shared.benchmark.is_dry_run() {
+            shared.recorder.report_pending_thresholds();
         }
-        let info = host.benchmark.plugin.manifest();
+        let info = shared.benchmark.plugin.manifest();
         let name = &info.name;
         match self {
             Self::Returned(verdict) => {
-                let result = report_verdict(verdict, host);
-                host.recorder
+                let result = report_verdict(verdict, shared);
+                shared
+                    .recorder
                     .update_facts(|facts| facts.benchmark_result = Some(result.to_string()));
                 EndReason::Completed
             }
             Self::Failed(error) => {
-                let message = describe_error(error, &host.benchmark);
+                let message = describe_error(error, &shared.benchmark);
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
                 add_finding(Severity::Error, &code, message.clone());
-                host.recorder
+                shared
+                    .recorder
                     .update_facts(|facts| record_plugin_error(facts, details.code));
                 if is_access_denied(error) {
-                    host.recorder.record(ConditionKind::AccessDenied);
+                    shared.recorder.record(ConditionKind::AccessDenied);
                 }
                 if self.is_invalid_config() {
-                    host.recorder.record(ConditionKind::InvalidConfig);
+                    shared.recorder.record(ConditionKind::InvalidConfig);
                     let message = format!("{name} rejected its configuration");
                     add_finding(Severity::Info, code::BENCHMARK_INVALID_CONFIG, message);
                 }
@@ -252,9 +258,9 @@ impl PluginOutcome {
 }
 
 /// Adds the findings that describe the plugin's verdict, and returns the result of the benchmark.
-fn report_verdict(verdict: &Verdict, host: &Host) -> CriterionStatus {
+fn report_verdict(verdict: &Verdict, shared: &Shared) -> CriterionStatus {
     const ONLY_INCONCLUSIVE: &str = "no threshold failed, but one was inconclusive";
-    let (recorder, name) = (&host.recorder, &host.benchmark.plugin.manifest().name);
+    let (recorder, name) = (&shared.recorder, &shared.benchmark.plugin.manifest().name);
     let conclude = |severity, code: &str, message: &str| {
         recorder.add_final_finding(severity, code, format!("{name}: {message}"));
     };
@@ -274,7 +280,7 @@ fn report_verdict(verdict: &Verdict, host: &Host) -> CriterionStatus {
             return CriterionStatus::Inconclusive;
         }
         // Thresholds of the user may still fail the run.
-        let default = match host.benchmark.is_dry_run() {
+        let default = match shared.benchmark.is_dry_run() {
             true => "the configuration is valid",
             false => "the benchmark's own checks passed",
         };
@@ -286,7 +292,7 @@ fn report_verdict(verdict: &Verdict, host: &Host) -> CriterionStatus {
         code::BENCHMARK_FAILED,
         message_or("the benchmark failed"),
     );
-    match host.thresholds.parts.only_inconclusive() {
+    match shared.thresholds.parts.only_inconclusive() {
         Some(explanation) if recorder.failed_threshold().is_none() => {
             recorder.add_finding_once(Severity::Info, code::INCONCLUSIVE, ONLY_INCONCLUSIVE);
             let code = code::BENCHMARK_THRESHOLD_INCONCLUSIVE;

@@ -1,18 +1,18 @@
 //! `kperf:benchmark/prometheus`: queries the Prometheus server that the user specified.
 
-use std::time::SystemTime;
-
-use kperf_monitoring::server_metrics::prometheus::{ClientError, Window};
-use kperf_report::Severity;
-use kperf_results::names::code;
-use kperf_run::job::Mode;
-use kperf_runtime::{
-    Failure, async_trait,
-    benchmark::{PrometheusHost, Sample},
-    failure,
+use std::{
+    sync::Arc,
+    time::{Instant, SystemTime},
 };
 
-use super::host_state::Host;
+use kperf_engine::StopSignal;
+use kperf_monitoring::server_metrics::prometheus::{Client, ClientError, Window};
+use kperf_report::Severity;
+use kperf_results::names::code;
+use kperf_run::{Run, job::Mode};
+use kperf_runtime::{Failure, benchmark::Sample, failure};
+
+use super::{call_failure::unless_stopped, result_recorder::Recorder, shared::Shared};
 
 /// Maximum number of samples in one query result.
 const MAX_SAMPLES: usize = 100_000;
@@ -26,14 +26,31 @@ fn client_error_to_failure(error: ClientError) -> Failure {
     failure(code, error.to_string())
 }
 
-#[async_trait]
-impl PrometheusHost for Host {
-    async fn query(&self, expression: String) -> Result<Vec<Sample>, Failure> {
-        let Some(prometheus) = &self.prometheus else {
+pub(super) struct PrometheusQueries {
+    recorder: Arc<Recorder>,
+    client: Option<Client>,
+    mode: Mode,
+    stop: StopSignal,
+    epoch: Instant,
+}
+
+impl PrometheusQueries {
+    pub(super) fn new(run: &Run, shared: &Shared, client: Option<Client>) -> Self {
+        Self {
+            recorder: Arc::clone(&shared.recorder),
+            client,
+            mode: shared.benchmark.mode,
+            stop: shared.session.stop().clone(),
+            epoch: run.epoch,
+        }
+    }
+
+    pub(super) async fn query(&self, expression: String) -> Result<Vec<Sample>, Failure> {
+        let Some(prometheus) = &self.client else {
             let message = "no Prometheus server is configured; set --prometheus URL";
             let mut failure = failure("not-found", message);
             // `validate` takes no server, so a plugin must not reject a file for the lack of one.
-            if self.benchmark.mode == Mode::Validate {
+            if self.mode == Mode::Validate {
                 let hint = ("mode".to_owned(), "validate".to_owned());
                 failure.hints.push(hint.into());
             }
@@ -53,7 +70,7 @@ impl PrometheusHost for Host {
             }
             Ok(samples)
         };
-        let samples = self.unless_stopped(query).await?;
+        let samples = unless_stopped(&self.stop, query).await?;
         if samples.len() > MAX_SAMPLES {
             let message = format!("the query result exceeds the limit of {MAX_SAMPLES} samples");
             return Err(failure("too-large", message));

@@ -21,6 +21,7 @@ use std::{
 };
 
 use kperf_cluster::{
+    Session,
     pod_problems::{Persistence, PodProblem, ProblemHistory},
     session::stall_diagnosis::{Selection, StallDiagnosis},
 };
@@ -29,7 +30,10 @@ use kperf_results::names::code;
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 
-use super::host_state::Host;
+use super::{
+    object_tracking::recover_stalled_watches, progress::ProgressDisplay, result_recorder::Recorder,
+    shared::Shared,
+};
 
 /// The failure code of a wait that cannot succeed.
 pub(super) const PODS_CANNOT_START: &str = "pods-cannot-start";
@@ -199,9 +203,26 @@ struct Investigation {
     interval: Duration,
 }
 
-impl Host {
+/// Diagnoses the waits that have stalled.
+pub(super) struct StallMonitor {
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
+    stalls: Arc<StalledWaits>,
+}
+
+impl StallMonitor {
+    pub(super) fn new(shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            recorder: Arc::clone(&shared.recorder),
+            progress: Arc::clone(&shared.progress),
+            stalls: Arc::clone(&shared.stalls),
+        }
+    }
+
     /// Never returns.
-    pub(super) async fn monitor_stalled_waits(&self) {
+    pub(super) async fn run(&self) {
         let mut investigation: Option<Investigation> = None;
         let mut reported_reasons = BTreeSet::new();
         loop {
@@ -223,7 +244,7 @@ impl Host {
             if now < current.next_diagnosis {
                 continue;
             }
-            self.recover_stalled_watches(&selections).await;
+            recover_stalled_watches(&self.progress, &selections).await;
             let mut diagnosis = StallDiagnosis::default();
             for selection in &selections {
                 let partial = self.session.diagnose_stall(selection).await;

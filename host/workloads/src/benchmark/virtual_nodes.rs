@@ -6,9 +6,10 @@
 
 pub(super) mod eks;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use kperf_cluster::{
+    Session,
     access::{
         grant::{Request, Verb},
         ledger::{Creations, WHOLE_CLUSTER},
@@ -16,15 +17,21 @@ use kperf_cluster::{
     provisioning::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
 use kperf_engine::StopSignal;
-use kperf_run::{cleanup::CleanupOutcome, output::live_progress::LiveView};
-use kperf_runtime::{
-    Failure, async_trait,
-    benchmark::{NodePool, NodesHost},
-    failure,
+use kperf_run::{
+    Run,
+    cleanup::{CleanupOptions, CleanupOutcome},
+    output::live_progress::LiveView,
 };
+use kperf_runtime::{Failure, benchmark::NodePool, failure};
 use parking_lot::Mutex;
 
-use super::host_state::{Host, interrupted, to_plugin_failure};
+use super::{
+    call_failure::{interrupted, to_plugin_failure},
+    change_guard::ChangeGuard,
+    measured_work::WorkTracker,
+    progress::ProgressDisplay,
+    shared::Shared,
+};
 
 /// The user's settings for node pools. The plugin does not see them.
 #[derive(Clone, Debug)]
@@ -52,13 +59,6 @@ impl Default for PoolPlacement {
     }
 }
 
-/// What the run has added for its virtual nodes.
-#[derive(Default)]
-pub(super) struct AddedPools {
-    names: Mutex<Vec<String>>,
-    tolerations: eks::RemovedTolerations,
-}
-
 fn pool_error_to_failure(error: PoolError) -> Failure {
     match &error {
         _ if error.is_interrupted() => interrupted(),
@@ -74,11 +74,37 @@ fn pool_error_to_failure(error: PoolError) -> Failure {
     }
 }
 
-#[async_trait]
-impl NodesHost for Host {
-    async fn add_pool(&self, pool: NodePool) -> Result<(), Failure> {
-        self.declare_node_pool();
-        self.check_can_modify()?;
+pub(super) struct VirtualNodes {
+    session: Arc<Session>,
+    progress: Arc<ProgressDisplay>,
+    guard: Arc<ChangeGuard>,
+    work: Arc<WorkTracker>,
+    placement: PoolPlacement,
+    cleanup: CleanupOptions,
+    targets_simulator: bool,
+    /// The names of the pools that the run has added.
+    pools: Mutex<Vec<String>>,
+    tolerations: eks::RemovedTolerations,
+}
+
+impl VirtualNodes {
+    pub(super) fn new(run: &Run, shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            progress: Arc::clone(&shared.progress),
+            guard: Arc::clone(&shared.guard),
+            work: Arc::clone(&shared.work),
+            placement: shared.benchmark.pools.clone(),
+            cleanup: run.job.cleanup,
+            targets_simulator: run.has_own_simulator(),
+            pools: Mutex::default(),
+            tolerations: eks::RemovedTolerations::default(),
+        }
+    }
+
+    pub(super) async fn add_pool(&self, pool: NodePool) -> Result<(), Failure> {
+        self.guard.declare_node_pool();
+        self.guard.check_can_modify()?;
         let request = Request {
             verb: Verb::Create,
             group: "",
@@ -90,7 +116,7 @@ impl NodesHost for Host {
         self.session
             .authorize(&request)
             .map_err(to_plugin_failure)?;
-        let (cluster, placement) = (self.session.cluster(), &self.benchmark.pools);
+        let (cluster, placement) = (self.session.cluster(), &self.placement);
         let spec = PoolSpec {
             nodes: pool.nodes,
             cpu: pool.cpu,
@@ -113,10 +139,10 @@ impl NodesHost for Host {
         };
         let (run, stop) = (self.session.run(), self.session.stop());
         if placement.removes_eks_tolerations {
-            let removed = self.pools.tolerations.remove(cluster, stop).await;
+            let removed = self.tolerations.remove(cluster, stop).await;
             removed.map_err(to_plugin_failure)?;
         }
-        self.start_node_pool_work().await;
+        self.work.start_node_pool_work().await;
         self.session
             .gate()
             .ledger()
@@ -126,35 +152,33 @@ impl NodesHost for Host {
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;
         claimed.map_err(pool_error_to_failure)?;
         // Record the pool before it is complete, so that the nodes of a failed attempt are deleted too.
-        self.pools.names.lock().push(spec.name.clone());
+        self.pools.lock().push(spec.name.clone());
         let on_event = |event: &PoolEvent| self.show_pool_progress(&spec.name, event);
         let added = nodepool::add(cluster, &spec, &options, stop, &on_event).await;
         added.map(drop).map_err(pool_error_to_failure)
     }
 
-    async fn delete_pool(&self, name: String) -> Result<(), Failure> {
-        self.check_can_modify()?;
-        if !self.pools.names.lock().contains(&name) {
+    pub(super) async fn delete_pool(&self, name: String) -> Result<(), Failure> {
+        self.guard.check_can_modify()?;
+        if !self.pools.lock().contains(&name) {
             return Err(failure(
                 "denied",
                 format!("cannot delete node pool {name:?}: this run did not create it"),
             ));
         }
         let (cluster, stop) = (self.session.cluster(), self.session.stop());
-        self.start_node_pool_work().await;
+        self.work.start_node_pool_work().await;
         let on_event = |event: &PoolEvent| self.show_pool_progress(&name, event);
         let deleted =
             nodepool::delete(cluster, &name, &PoolOptions::default(), stop, &on_event).await;
         deleted.map_err(pool_error_to_failure)?;
-        self.pools.names.lock().retain(|pool| *pool != name);
+        self.pools.lock().retain(|pool| *pool != name);
         Ok(())
     }
-}
 
-impl Host {
     /// Deletes the run's node pools, and restores the DaemonSets that were kept off them.
     pub(super) async fn delete_pools(&self, live: &LiveView) -> CleanupOutcome {
-        let added = std::mem::take(&mut *self.pools.names.lock());
+        let added = std::mem::take(&mut *self.pools.lock());
         let mut outcome = CleanupOutcome::default();
         for name in added {
             let delete_command = format!(
@@ -183,17 +207,12 @@ impl Host {
                 }
             }
         }
-        outcome.add(
-            self.pools
-                .tolerations
-                .restore(self.session.cluster(), live)
-                .await,
-        );
+        outcome.add(self.tolerations.restore(self.session.cluster(), live).await);
         outcome
     }
 
     async fn provider_id(&self) -> Result<String, Failure> {
-        if !self.benchmark.pools.eks {
+        if !self.placement.eks {
             return Ok(String::new());
         }
         let provider_id = eks::provider_id(self.session.cluster()).await;

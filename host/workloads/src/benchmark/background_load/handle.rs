@@ -14,7 +14,7 @@ use kperf_runtime::{
 use run_result::rates::Rates;
 use tokio::sync::oneshot;
 
-use crate::benchmark::{host_state::interrupted, measured_work::MeasuredWork};
+use crate::benchmark::{call_failure::interrupted, measured_work::MeasuredWork};
 
 pub(super) fn load_outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
     let reports = Vec::from_iter(phases.iter().map(|phase| &phase.report));

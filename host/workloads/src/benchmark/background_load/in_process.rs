@@ -1,36 +1,32 @@
 //! Loads that a thread of this process sends.
 
-use std::{sync::Arc, time::Instant};
+use std::{sync::Arc, thread::JoinHandle};
 
 use kperf_cluster::Session;
 use kperf_engine::{StopSignal, config::PhaseConfig, phase_result::Interval};
-use kperf_monitoring::server_metrics::request_labels::SeriesClasses;
 use kperf_process::{blocking_runtime::BlockingRuntime, exit_code::Exit};
 use kperf_results::report_builder::{self, MeasuredPhase};
-use kperf_run::{
-    LiveThresholds, LoadFeed, Observation, Opening, Period, count_work,
-    output::run_exporters::IntervalSender,
-};
+use kperf_run::{LoadFeed, Observation, Opening, Period, Run, count_work};
 use kperf_runtime::{
     Failure,
     benchmark::{LoadHandle, LoadOutcome},
     failure,
 };
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::{
-    LoadRequest,
+    access_check::AccessCheck,
     handle::{self, RunningLoad, load_outcome},
-    invalid_load,
     limits::Senders,
-    to_second,
+    load_request::{LoadRequest, RequestParser, invalid_load},
+    preparer::LoadPreparer,
+    sinks::{LoadSinks, to_second},
 };
 use crate::{
     benchmark::{
-        checkpoints::RequestLog,
-        host_state::{Host, interrupted},
-        measured_work::MeasuredWork,
-        result_recorder::{LoadInfo, Recorder},
+        call_failure::interrupted, measured_work::MeasuredWork, result_recorder::LoadInfo,
+        shared::Shared,
     },
     load::{
         default_account,
@@ -39,25 +35,57 @@ use crate::{
     },
 };
 
-impl Host {
+pub(super) struct InProcessLoads {
+    session: Arc<Session>,
+    parser: Arc<RequestParser>,
+    access: Arc<AccessCheck>,
+    preparer: Arc<LoadPreparer>,
+    sinks: LoadSinks,
+    observation: Option<Arc<Observation>>,
+    needs_default_account: bool,
+    threads: Mutex<Vec<(StopSignal, JoinHandle<()>)>>,
+}
+
+impl InProcessLoads {
+    pub(super) fn new(
+        run: &Run,
+        shared: &Shared,
+        parser: &Arc<RequestParser>,
+        access: &Arc<AccessCheck>,
+        preparer: &Arc<LoadPreparer>,
+    ) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            parser: Arc::clone(parser),
+            access: Arc::clone(access),
+            preparer: Arc::clone(preparer),
+            sinks: LoadSinks::new(run, shared),
+            observation: shared.observation.clone(),
+            needs_default_account: default_account::is_needed(run),
+            threads: Mutex::default(),
+        }
+    }
+
     /// Starts a load on a thread of this process. Returns once its first phase has started.
-    pub(super) async fn start_thread(
+    pub(super) async fn start(
         &self,
         request: &LoadRequest,
         work: MeasuredWork,
     ) -> Result<Box<dyn LoadHandle>, Failure> {
-        let loads = &self.loads;
-        let (specs, config) = self.prepare_to_start(request)?;
-        self.check_load_grants(&request.name, &request.profile, &specs)?;
-        self.warn_about_denials(&specs).await;
-        if loads.needs_default_account && !loads.has_started_any() {
+        let (specs, config) = self.preparer.prepare_to_start(request)?;
+        self.access
+            .check_load_grants(&request.name, &request.profile, &specs)?;
+        self.parser.warn_about_denials(&specs).await;
+        if self.needs_default_account && !self.preparer.has_started_any() {
             default_account::wait(&self.session, &specs).await;
         }
         let senders = Senders::in_process(&specs, &config);
-        let permit = loads
+        let permit = self
+            .preparer
             .limits
             .acquire(&request.name, request.runners, senders)?;
-        self.recorder
+        self.sinks
+            .recorder
             .add_load(LoadInfo::new(&request.text, request.runners));
         let stop = StopSignal::new();
         let (started_tx, started_rx) = oneshot::channel();
@@ -65,21 +93,16 @@ impl Host {
         let load = InProcessLoad {
             name: request.name.clone(),
             specs,
-            feed: loads.feed.clone(),
             engine: LoadSettings {
                 config,
-                seed: loads.next_seed().1,
-                ..loads.engine.clone()
+                seed: self.preparer.next_seed().1,
+                ..self.preparer.engine.clone()
             },
             stop: stop.clone(),
             session: Arc::clone(&self.session),
-            recorder: Arc::clone(&self.recorder),
-            classes: Arc::clone(&loads.classes),
-            thresholds: loads.thresholds.clone(),
-            request_log: Arc::clone(&loads.request_log),
+            sinks: self.sinks.clone(),
             observation: self.observation.clone(),
             period_to_open: work.period_to_open.clone(),
-            epoch: self.epoch,
         };
         let thread = std::thread::Builder::new()
             .name("load".to_owned())
@@ -94,7 +117,7 @@ impl Host {
                     format!("cannot spawn a thread for the load: {error}"),
                 )
             })?;
-        loads.threads.lock().push((stop.clone(), thread));
+        self.threads.lock().push((stop.clone(), thread));
         RunningLoad::wait_for_start(
             stop,
             started_rx,
@@ -105,6 +128,18 @@ impl Host {
         )
         .await
     }
+
+    /// Stops the loads that are still running, and waits for their results.
+    pub(super) fn stop(&self) {
+        let threads = std::mem::take(&mut *self.threads.lock());
+        for (stop, _) in &threads {
+            handle::cancel(stop, self.session.stop());
+        }
+        for (_, thread) in threads {
+            // If the thread panicked, the panic was already printed and its phase is lost.
+            thread.join().ok();
+        }
+    }
 }
 
 /// A load that this process sends.
@@ -112,17 +147,11 @@ struct InProcessLoad {
     name: String,
     specs: Vec<PreparedPhase>,
     engine: LoadSettings,
-    feed: IntervalSender,
     stop: StopSignal,
     session: Arc<Session>,
-    recorder: Arc<Recorder>,
-    classes: Arc<SeriesClasses>,
-    thresholds: LiveThresholds,
-    request_log: Arc<RequestLog>,
+    sinks: LoadSinks,
     observation: Option<Arc<Observation>>,
     period_to_open: Option<Period>,
-    /// The start of the run.
-    epoch: Instant,
 }
 
 impl InProcessLoad {
@@ -131,16 +160,11 @@ impl InProcessLoad {
             name,
             specs,
             engine,
-            feed,
             stop,
             session,
-            recorder,
-            classes,
-            thresholds,
-            request_log,
+            sinks,
             observation,
             period_to_open,
-            epoch,
         } = self;
         let discovered = kind_discovery::connect(&specs, &engine.target, &[], UnknownKind::Wait);
         discovered.map_err(|failed| match failed.exit {
@@ -152,12 +176,12 @@ impl InProcessLoad {
             Exit::Interrupted => interrupted(),
             _ => failure("unreachable", failed.to_string()),
         })?;
-        runner.set_classes(&classes);
+        runner.set_classes(&sinks.classes);
         runner.warm_up(&specs, &stop, &mut |interval| {
-            request_log.add(interval);
+            sinks.request_log.add(interval);
             if let Some(observation) = &observation {
                 let series = report_builder::interval(interval).series;
-                observation.add_unmeasured(count_work(&series, &classes));
+                observation.add_unmeasured(count_work(&series, &sinks.classes));
             }
         });
         if let Some(period) = period_to_open.filter(|_| !session.stop().is_stopped()) {
@@ -170,13 +194,10 @@ impl InProcessLoad {
         }
         let mut listener = IntervalListener {
             stop: stop.clone(),
-            feed,
-            thresholds: thresholds.feed(&stop),
+            thresholds: sinks.thresholds.feed(&stop),
             started_tx: Some(started_tx),
             phase: Arc::default(),
-            epoch,
-            recorder,
-            request_log,
+            sinks,
         };
         let phases = runner.run(&specs, &stop, &mut listener);
         Ok(load_outcome(&phases))
@@ -185,14 +206,10 @@ impl InProcessLoad {
 
 struct IntervalListener {
     stop: StopSignal,
-    feed: IntervalSender,
     thresholds: LoadFeed,
     started_tx: Option<oneshot::Sender<()>>,
     phase: Arc<str>,
-    /// The start of the run.
-    epoch: Instant,
-    recorder: Arc<Recorder>,
-    request_log: Arc<RequestLog>,
+    sinks: LoadSinks,
 }
 
 impl PhaseListener for IntervalListener {
@@ -205,11 +222,12 @@ impl PhaseListener for IntervalListener {
     }
 
     fn on_interval(&mut self, _: &PhaseConfig, interval: Interval) {
-        self.feed.send(&interval);
+        self.sinks.exporters.send(&interval);
         self.thresholds.observe(&interval);
-        self.request_log.add(&interval);
-        self.recorder
-            .add_second(&self.phase, to_second(&interval, self.epoch));
+        self.sinks.request_log.add(&interval);
+        self.sinks
+            .recorder
+            .add_second(&self.phase, to_second(&interval, self.sinks.epoch));
     }
 
     fn on_end(&mut self, phase: &MeasuredPhase) {
@@ -218,6 +236,6 @@ impl PhaseListener for IntervalListener {
         if self.stop.is_stopped() {
             kperf_results::workflow_results::mark_stopped(&mut phase.report);
         }
-        self.recorder.add_phase(phase);
+        self.sinks.recorder.add_phase(phase);
     }
 }

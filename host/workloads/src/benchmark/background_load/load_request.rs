@@ -1,8 +1,11 @@
 //! Parses and checks the profile of a load that a plugin requests, and names its phases.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
-use kperf_cluster::access::policy::Caller;
+use kperf_cluster::{Session, access::policy::Caller};
 use kperf_input::{
     profile::{self, ParsedProfile, PluginRef, Profile, ResolvedProfile},
     warning::{InputReview, Warning},
@@ -15,7 +18,10 @@ use kperf_results::{
 use kperf_runtime::{Failure, Role, failure};
 
 use crate::{
-    benchmark::host_state::Host,
+    benchmark::{
+        Benchmark, plugin_thresholds::PluginThresholds, progress::ProgressDisplay,
+        result_recorder::Recorder, run_namespace::RunSetup, shared::Shared,
+    },
     load::{phases::PreparedPhase, preflight},
 };
 
@@ -36,7 +42,28 @@ pub(super) struct LoadRequest {
     pub(super) runners: u32,
 }
 
-impl Host {
+/// Parses the requests for loads, and reports the warnings about them.
+pub(super) struct RequestParser {
+    benchmark: Arc<Benchmark>,
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
+    setup: Arc<RunSetup>,
+    thresholds: PluginThresholds,
+}
+
+impl RequestParser {
+    pub(super) fn new(shared: &Shared, setup: &Arc<RunSetup>) -> Self {
+        Self {
+            benchmark: Arc::clone(&shared.benchmark),
+            session: Arc::clone(&shared.session),
+            recorder: Arc::clone(&shared.recorder),
+            progress: Arc::clone(&shared.progress),
+            setup: Arc::clone(setup),
+            thresholds: shared.thresholds.clone(),
+        }
+    }
+
     pub(super) fn parse_load_request(
         &self,
         name: String,
@@ -62,7 +89,7 @@ impl Host {
         self.review_profile(&name, without_position)?;
         let mut profile = parsed.profile;
         profile.files = Some(files.clone());
-        profile.scope = self.load_scope(&profile);
+        profile.scope = self.setup.load_scope(&profile);
         let requests_cleanup = profile.cleanup == Some(true);
         if requests_cleanup && !self.benchmark.plugin.is_trusted() {
             return Err(invalid_load(

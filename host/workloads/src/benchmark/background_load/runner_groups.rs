@@ -12,7 +12,7 @@ mod group_load;
 use std::sync::Arc;
 
 use kperf_cluster::{
-    OUTER_RUN_LABEL,
+    OUTER_RUN_LABEL, Session,
     access::ledger::{Creations, WHOLE_CLUSTER},
 };
 use kperf_engine::StopSignal;
@@ -27,21 +27,32 @@ use kperf_results::{
     names::{code, metric},
     threshold::ThresholdSpec,
 };
-use kperf_run::{Period, cleanup::CleanupOutcome, output::live_progress::LiveView};
-use kperf_runtime::{Failure, failure};
+use kperf_run::{
+    Opening, Period, Run,
+    cleanup::{CleanupOptions, CleanupOutcome},
+    output::live_progress::LiveView,
+};
+use kperf_runtime::{Failure, benchmark::LoadHandle, failure};
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::oneshot;
 
 use self::group_load::{GroupLoad, explicit_name};
 use super::{
-    LoadRequest, invalid_load,
+    access_check::AccessCheck,
+    handle::RunningLoad,
     limits::Senders,
-    phase_name,
-    standby::{SpawnedGroup, StartHandshake},
-    to_second,
+    load_request::{LoadRequest, RequestParser, invalid_load, phase_name},
+    preparer::LoadPreparer,
+    sinks::{LoadSinks, to_second},
+    standby::{self, SpawnedGroup, StandbyLoads, StartHandshake},
 };
 use crate::{
-    benchmark::host_state::{Host, to_plugin_failure},
+    benchmark::{
+        Benchmark, call_failure::to_plugin_failure, measured_work::MeasuredWork,
+        progress::ProgressDisplay, result_recorder::LoadInfo, run_namespace::RunSetup,
+        shared::Shared,
+    },
     runner_group::{
         Group, GroupOptions, KindSource, MAX_PROMPT_PODS, PhaseEvent, Placement,
         delete_empty_namespace, prepare, unique_name,
@@ -61,23 +72,119 @@ const PHASE_DISTRIBUTIONS: [&MetricName<'_>; 3] = [
 ];
 
 /// The task that runs a group and then deletes it.
-pub(super) struct GroupTask {
+struct GroupTask {
     stop: StopSignal,
     /// Closed once the report has the results of the group.
     recorded_rx: Option<oneshot::Receiver<()>>,
     cleanup: tokio::task::JoinHandle<CleanupOutcome>,
 }
 
-impl Host {
+pub(super) struct GroupLoads {
+    benchmark: Arc<Benchmark>,
+    session: Arc<Session>,
+    progress: Arc<ProgressDisplay>,
+    setup: Arc<RunSetup>,
+    parser: Arc<RequestParser>,
+    access: Arc<AccessCheck>,
+    preparer: Arc<LoadPreparer>,
+    sinks: LoadSinks,
+    cleanup: CleanupOptions,
+    standby: Mutex<StandbyLoads>,
+    groups: Mutex<Vec<GroupTask>>,
+}
+
+impl GroupLoads {
+    pub(super) fn new(
+        run: &Run,
+        shared: &Shared,
+        setup: &Arc<RunSetup>,
+        parser: &Arc<RequestParser>,
+        access: &Arc<AccessCheck>,
+        preparer: &Arc<LoadPreparer>,
+    ) -> Self {
+        Self {
+            benchmark: Arc::clone(&shared.benchmark),
+            session: Arc::clone(&shared.session),
+            progress: Arc::clone(&shared.progress),
+            setup: Arc::clone(setup),
+            parser: Arc::clone(parser),
+            access: Arc::clone(access),
+            preparer: Arc::clone(preparer),
+            sinks: LoadSinks::new(run, shared),
+            cleanup: run.job.cleanup,
+            standby: Mutex::default(),
+            groups: Mutex::default(),
+        }
+    }
+
+    /// Makes the first load create the runners of this load too.
+    pub(super) fn announce(&self, request: &LoadRequest) {
+        self.standby.lock().announce(request);
+    }
+
+    /// Starts a load in a runner group. Returns once the runners are sending.
+    pub(super) async fn start(
+        &self,
+        placement: &Placement,
+        request: LoadRequest,
+        work: MeasuredWork,
+    ) -> Result<Box<dyn LoadHandle>, Failure> {
+        self.prepare_standby(placement).await?;
+        // Runners on standby wait for the baselines. Other runners start at the time that they have agreed on.
+        let (before_release, at_start) = match self.benchmark.split_between {
+            Some(_) => (work.period_to_open.clone(), None),
+            None => (None, work.period_to_open.clone()),
+        };
+        let ready = self.standby.lock().take_ready(&standby::key(&request));
+        let mut group = match ready {
+            Some(group) => group,
+            None => self.spawn_group(placement, &request, at_start).await?,
+        };
+        self.sinks
+            .recorder
+            .add_load(LoadInfo::new(&request.text, request.runners));
+        group.wait_until_ready().await;
+        if let Some(period) = before_release {
+            period.open(Opening::AfterPreparation).await;
+        }
+        group.release_tx.send(()).ok();
+        RunningLoad::wait_for_start(
+            group.stop,
+            group.started_rx,
+            group.outcome_rx,
+            &self.session,
+            work,
+            |load, _| load.stop(),
+        )
+        .await
+    }
+
+    async fn prepare_standby(&self, placement: &Placement) -> Result<(), Failure> {
+        let validated = self.standby.lock().take_validated();
+        let mut groups = Vec::with_capacity(validated.len());
+        for (name, text, runners) in validated {
+            // The benchmark may have created its namespace since the validation.
+            let request = self.parser.parse_load_request(name, text, runners)?;
+            self.setup.provide_namespace(&request.profile).await?;
+            let group = self.spawn_group(placement, &request, None).await?;
+            groups.push((standby::key(&request), group));
+        }
+        for (_, group) in &mut groups {
+            group.wait_until_ready().await;
+        }
+        self.standby.lock().add_ready(groups);
+        Ok(())
+    }
+
     /// Creates the runners of a load in the background.
-    pub(super) async fn spawn_group(
+    async fn spawn_group(
         &self,
         placement: &Placement,
         request: &LoadRequest,
         period_to_open: Option<Period>,
     ) -> Result<SpawnedGroup, Failure> {
         let senders = Senders::for_placement(placement);
-        let limits = &self.loads.limits;
+        let limits = &self.preparer.limits;
         let permit = limits.acquire(
             &request.name,
             self.benchmark.split_between.unwrap_or(request.runners),
@@ -85,9 +192,10 @@ impl Host {
         )?;
         let mut group = self.prepare(placement, request).await?;
         self.configure_streaming(&mut group, request);
-        self.check_load_grants(&request.name, &request.profile, group.phases())?;
+        self.access
+            .check_load_grants(&request.name, &request.profile, group.phases())?;
         if matches!(placement, Placement::Local(_)) {
-            self.warn_about_denials(group.phases()).await;
+            self.parser.warn_about_denials(group.phases()).await;
         }
         let has_trusted_generators = group
             .phases()
@@ -114,12 +222,12 @@ impl Host {
         let load = GroupLoad {
             name: request.name.clone(),
             is_released: false,
-            classes: Arc::clone(&self.loads.classes),
-            exporters: self.loads.feed.clone(),
+            classes: Arc::clone(&self.sinks.classes),
+            exporters: self.sinks.exporters.clone(),
             group,
             placement: placement.clone(),
             session: Arc::clone(&self.session),
-            recorder: Arc::clone(&self.recorder),
+            recorder: Arc::clone(&self.sinks.recorder),
             progress: Arc::clone(&self.progress),
             cleanup: self.cleanup,
             stop: stop.clone(),
@@ -138,7 +246,7 @@ impl Host {
             outcome_tx,
             recorded_tx,
         );
-        self.loads.groups.lock().push(GroupTask {
+        self.groups.lock().push(GroupTask {
             stop: stop.clone(),
             recorded_rx: Some(recorded_rx),
             cleanup: tokio::spawn(task),
@@ -162,6 +270,7 @@ impl Host {
             );
             let code = code::RUNNER_GROUP_LATE_INTERVALS;
             let is_new = self
+                .sinks
                 .recorder
                 .add_finding_once(Severity::Warning, code, &message);
             if is_new && !self.benchmark.is_dry_run() {
@@ -173,12 +282,12 @@ impl Host {
     /// A benchmark whose loads the user has split expects them to behave like loads of this process.
     fn configure_streaming(&self, group: &mut Group, request: &LoadRequest) {
         let is_split = self.benchmark.split_between.is_some();
-        if !is_split && !self.loads.thresholds.needs_classes() {
+        if !is_split && !self.sinks.thresholds.needs_classes() {
             return;
         }
         // The run does not have the thresholds of a load on standby yet.
         group.stream_intervals(
-            &[self.loads.thresholds.specs(), request.thresholds.clone()].concat(),
+            &[self.sinks.thresholds.specs(), request.thresholds.clone()].concat(),
         );
         let (plan, phases) = (&mut group.bundle.plan, &request.resolved.phases);
         if is_split {
@@ -197,12 +306,15 @@ impl Host {
 
     /// Returns a function that records the summed intervals of a group. `stop` ends the load.
     fn event_recorder(&self, stop: &StopSignal) -> impl FnMut(&str, PhaseEvent) + Send + use<> {
-        let (recorder, request_log) = (
-            Arc::clone(&self.recorder),
-            Arc::clone(&self.loads.request_log),
-        );
-        let (exporters, thresholds) = (self.loads.feed.clone(), self.loads.thresholds.clone());
-        let (stop, epoch, mut feed) = (stop.clone(), self.epoch, None);
+        let LoadSinks {
+            recorder,
+            request_log,
+            exporters,
+            thresholds,
+            epoch,
+            ..
+        } = self.sinks.clone();
+        let (stop, mut feed) = (stop.clone(), None);
         move |phase, event| {
             event.apply_to(feed.get_or_insert_with(|| thresholds.feed(&stop)), phase);
             match event {
@@ -224,17 +336,17 @@ impl Host {
     ) -> Result<Group, Failure> {
         let LoadRequest { name, runners, .. } = request;
         let invalid = |reason: &dyn std::fmt::Display| invalid_load(name, reason);
-        let (index, seed) = self.loads.next_seed();
+        let (index, seed) = self.preparer.next_seed();
         let parts = report_parts(&request.resolved, *runners);
-        let wants_raw = self.loads.engine.config.raw;
+        let wants_raw = self.preparer.engine.config.raw;
         let options = GroupOptions {
             seed: Some(seed),
-            engine: Some(self.loads.engine.config.clone()),
+            engine: Some(self.preparer.engine.config.clone()),
             total_load: self.benchmark.split_between.map(|_| *runners),
             count: self.benchmark.split_between,
             access: Some(self.session.gate().access()),
             raw_data: wants_raw || parts.is_some(),
-            kinds: KindSource::Benchmark(self.loads.engine.target.clone()),
+            kinds: KindSource::Benchmark(self.preparer.engine.target.clone()),
             ..placement.options()
         };
         let run = self.session.run().as_str();
@@ -270,7 +382,7 @@ impl Host {
         }
         file.profile.scope = request.profile.resolved_scope();
         let group_name = unique_name(name, run, index);
-        let plugins = Arc::clone(&self.loads.plugins);
+        let plugins = Arc::clone(&self.preparer.plugins);
         // Blocking: this compiles plugins and may run them.
         let prepared = tokio::task::spawn_blocking(move || {
             prepare(file, &group_name, options, &mut plugins.lock())
@@ -292,16 +404,17 @@ impl Host {
         }
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");
-            self.recorder
+            self.sinks
+                .recorder
                 .add_finding(Severity::Warning, code::LOAD_PROFILE, message);
         }
         Ok(group)
     }
 
     /// Stops the groups that are still running, and waits for their results.
-    pub(super) async fn stop_groups(&self) {
+    pub(super) async fn stop(&self) {
         let mut pending = Vec::new();
-        for task in &mut *self.loads.groups.lock() {
+        for task in &mut *self.groups.lock() {
             task.stop.stop();
             pending.extend(task.recorded_rx.take());
         }
@@ -311,7 +424,7 @@ impl Host {
     }
 
     /// Waits until the groups are deleted, and deletes their namespace.
-    pub(in crate::benchmark) async fn delete_groups(&self, live: &LiveView) -> CleanupOutcome {
+    pub(super) async fn delete(&self, live: &LiveView) -> CleanupOutcome {
         let mut outcome = CleanupOutcome::default();
         let Some(placement) = self
             .benchmark
@@ -321,7 +434,7 @@ impl Host {
         else {
             return outcome;
         };
-        let tasks = std::mem::take(&mut *self.loads.groups.lock());
+        let tasks = std::mem::take(&mut *self.groups.lock());
         if tasks.is_empty() && self.benchmark.split_between.is_some() {
             live.warn("no runner was started, because the benchmark sent no load");
         }

@@ -4,24 +4,16 @@
 //! loads, the first load therefore creates the runners of all loads that the benchmark has validated.
 
 use kperf_engine::StopSignal;
-use kperf_run::Opening;
-use kperf_runtime::{
-    Failure,
-    benchmark::{LoadHandle, LoadOutcome},
-};
+use kperf_runtime::{Failure, benchmark::LoadOutcome};
 use tokio::sync::oneshot;
 
-use super::{LoadRequest, handle::RunningLoad};
-use crate::{
-    benchmark::{host_state::Host, measured_work::MeasuredWork, result_recorder::LoadInfo},
-    runner_group::Placement,
-};
+use super::load_request::LoadRequest;
 
 /// Loads beyond this number create their runners when they start.
 const MAX_STANDBY_LOADS: usize = 32;
 
 /// The name, the profile and the runner count of a load, as the plugin wrote them.
-type LoadKey = (String, String, u32);
+pub(super) type LoadKey = (String, String, u32);
 
 #[derive(Default)]
 pub(super) struct StandbyLoads {
@@ -40,13 +32,22 @@ impl StandbyLoads {
         }
     }
 
-    fn take(&mut self, wanted: &LoadKey) -> Option<SpawnedGroup> {
+    /// Returns the loads whose runners have not been created yet.
+    pub(super) fn take_validated(&mut self) -> Vec<LoadKey> {
+        std::mem::take(&mut self.validated)
+    }
+
+    pub(super) fn add_ready(&mut self, groups: Vec<(LoadKey, SpawnedGroup)>) {
+        self.ready.extend(groups);
+    }
+
+    pub(super) fn take_ready(&mut self, wanted: &LoadKey) -> Option<SpawnedGroup> {
         let index = self.ready.iter().position(|(key, _)| key == wanted)?;
         Some(self.ready.remove(index).1)
     }
 }
 
-fn key(request: &LoadRequest) -> LoadKey {
+pub(super) fn key(request: &LoadRequest) -> LoadKey {
     (request.name.clone(), request.text.clone(), request.runners)
 }
 
@@ -67,64 +68,9 @@ pub(super) struct SpawnedGroup {
 
 impl SpawnedGroup {
     /// Also returns if the group has failed; the start of the load reports that.
-    async fn wait_until_ready(&mut self) {
+    pub(super) async fn wait_until_ready(&mut self) {
         if let Some(ready_rx) = self.ready_rx.take() {
             ready_rx.await.ok();
         }
-    }
-}
-
-impl Host {
-    /// Starts a load in a runner group. Returns once the runners are sending.
-    pub(super) async fn start_group(
-        &self,
-        placement: &Placement,
-        request: LoadRequest,
-        work: MeasuredWork,
-    ) -> Result<Box<dyn LoadHandle>, Failure> {
-        self.prepare_standby(placement).await?;
-        // Runners on standby wait for the baselines. Other runners start at the time that they have agreed on.
-        let (before_release, at_start) = match self.benchmark.split_between {
-            Some(_) => (work.period_to_open.clone(), None),
-            None => (None, work.period_to_open.clone()),
-        };
-        let ready = self.loads.standby.lock().take(&key(&request));
-        let mut group = match ready {
-            Some(group) => group,
-            None => self.spawn_group(placement, &request, at_start).await?,
-        };
-        self.recorder
-            .add_load(LoadInfo::new(&request.text, request.runners));
-        group.wait_until_ready().await;
-        if let Some(period) = before_release {
-            period.open(Opening::AfterPreparation).await;
-        }
-        group.release_tx.send(()).ok();
-        RunningLoad::wait_for_start(
-            group.stop,
-            group.started_rx,
-            group.outcome_rx,
-            &self.session,
-            work,
-            |load, _| load.stop(),
-        )
-        .await
-    }
-
-    async fn prepare_standby(&self, placement: &Placement) -> Result<(), Failure> {
-        let validated = std::mem::take(&mut self.loads.standby.lock().validated);
-        let mut groups = Vec::with_capacity(validated.len());
-        for (name, text, runners) in validated {
-            // The benchmark may have created its namespace since the validation.
-            let request = self.parse_load_request(name, text, runners)?;
-            self.provide_namespace(&request.profile).await?;
-            let group = self.spawn_group(placement, &request, None).await?;
-            groups.push((key(&request), group));
-        }
-        for (_, group) in &mut groups {
-            group.wait_until_ready().await;
-        }
-        self.loads.standby.lock().ready.extend(groups);
-        Ok(())
     }
 }

@@ -20,7 +20,8 @@ use tokio::{
 use super::url_fetch::UrlFetch;
 use crate::benchmark::{
     api_server_monitoring::acquire_handle_permit,
-    host_state::{Host, to_plugin_failure, unless_stopped},
+    call_failure::{to_plugin_failure, unless_stopped},
+    shared::Shared,
 };
 
 /// Enough for one call per node in the largest clusters.
@@ -31,23 +32,6 @@ const MAX_BUFFERED_KIB: usize = 256 << 10;
 /// Each open call keeps its path or command in host memory.
 const MAX_REQUEST_BYTES: usize = 8 << 10;
 const MIN_INTERVAL_MS: u64 = 100;
-
-/// The limits that all calls of a run share.
-pub(in crate::benchmark) struct CallLimits {
-    open: Arc<Semaphore>,
-    in_flight: Arc<Semaphore>,
-    buffered_kib: Arc<Semaphore>,
-}
-
-impl Default for CallLimits {
-    fn default() -> Self {
-        Self {
-            open: Arc::new(Semaphore::new(MAX_CALLS)),
-            in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)),
-            buffered_kib: Arc::new(Semaphore::new(MAX_BUFFERED_KIB)),
-        }
-    }
-}
 
 /// A reply and the permit for its memory.
 type BufferedReply = (Result<Reply, Failure>, OwnedSemaphorePermit);
@@ -74,69 +58,88 @@ impl CallRequest {
     }
 }
 
-fn check_api_request(host: &Host, request: &RawRequest) -> Result<(), Failure> {
-    if request_size(request) > MAX_REQUEST_BYTES {
-        let message = format!(
-            "the {} exceeds the limit of {} KiB",
-            match request {
-                RawRequest::Get(_) => "request path",
-                RawRequest::Exec(_) => "exec command",
-            },
-            MAX_REQUEST_BYTES >> 10
-        );
-        return Err(failure("invalid", message));
-    }
-    host.session
-        .authorize_raw(request)
-        .map_err(to_plugin_failure)
+/// Starts calls within the limits that all calls of a run share.
+pub(super) struct BackgroundCalls {
+    session: Arc<Session>,
+    open: Arc<Semaphore>,
+    in_flight: Arc<Semaphore>,
+    buffered_kib: Arc<Semaphore>,
 }
 
-pub(super) fn start(
-    host: &Host,
-    request: CallRequest,
-    times: CallTimes,
-) -> Result<Box<dyn CallHandle>, Failure> {
-    if let CallRequest::ApiServer(request) = &request {
-        check_api_request(host, request)?;
-    }
-    if (1..MIN_INTERVAL_MS).contains(&times.every_ms) {
-        let message =
-            format!("the interval of a repeated call must be at least {MIN_INTERVAL_MS} ms");
-        return Err(failure("invalid", message));
-    }
-    let permit = acquire_handle_permit(&host.call_limits.open, MAX_CALLS, "calls")?;
-    let (sender, replies) = mpsc::unbounded_channel();
-    let session = Arc::clone(&host.session);
-    let in_flight = Arc::clone(&host.call_limits.in_flight);
-    let buffered_kib = Arc::clone(&host.call_limits.buffered_kib);
-    let task = JoinSet::from_iter([async move {
-        let mut delay = Duration::from_millis(times.after_ms);
-        loop {
-            tokio::time::sleep(delay).await;
-            let _in_flight_permit = in_flight.acquire().await.ok()?;
-            let started = Instant::now();
-            let body = request.send(&session).await;
-            let reply = body.map(|body| Reply {
-                begin_ns: session.ns_since_start(started),
-                end_ns: session.ns_since_start(Instant::now()),
-                body: body.into(),
-            });
-            let kib = reply.as_ref().map_or(0, |reply| reply.body.len() >> 10) + 1;
-            let buffer_permit =
-                Arc::clone(&buffered_kib).acquire_many_owned(u32::try_from(kib).ok()?);
-            sender.send((reply, buffer_permit.await.ok()?)).ok()?;
-            if times.every_ms == 0 {
-                return None;
-            }
-            delay = Duration::from_millis(times.every_ms).saturating_sub(started.elapsed());
+impl BackgroundCalls {
+    pub(super) fn new(shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            open: Arc::new(Semaphore::new(MAX_CALLS)),
+            in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)),
+            buffered_kib: Arc::new(Semaphore::new(MAX_BUFFERED_KIB)),
         }
-    }]);
-    Ok(Box::new(Call {
-        session: Arc::clone(&host.session),
-        replies,
-        _task: task,
-        _permit: permit,
-    }))
+    }
+
+    pub(super) fn start(
+        &self,
+        request: CallRequest,
+        times: CallTimes,
+    ) -> Result<Box<dyn CallHandle>, Failure> {
+        if let CallRequest::ApiServer(request) = &request {
+            self.check_api_request(request)?;
+        }
+        if (1..MIN_INTERVAL_MS).contains(&times.every_ms) {
+            let message =
+                format!("the interval of a repeated call must be at least {MIN_INTERVAL_MS} ms");
+            return Err(failure("invalid", message));
+        }
+        let permit = acquire_handle_permit(&self.open, MAX_CALLS, "calls")?;
+        let (sender, replies) = mpsc::unbounded_channel();
+        let session = Arc::clone(&self.session);
+        let in_flight = Arc::clone(&self.in_flight);
+        let buffered_kib = Arc::clone(&self.buffered_kib);
+        let task = JoinSet::from_iter([async move {
+            let mut delay = Duration::from_millis(times.after_ms);
+            loop {
+                tokio::time::sleep(delay).await;
+                let _in_flight_permit = in_flight.acquire().await.ok()?;
+                let started = Instant::now();
+                let body = request.send(&session).await;
+                let reply = body.map(|body| Reply {
+                    begin_ns: session.ns_since_start(started),
+                    end_ns: session.ns_since_start(Instant::now()),
+                    body: body.into(),
+                });
+                let kib = reply.as_ref().map_or(0, |reply| reply.body.len() >> 10) + 1;
+                let buffer_permit =
+                    Arc::clone(&buffered_kib).acquire_many_owned(u32::try_from(kib).ok()?);
+                sender.send((reply, buffer_permit.await.ok()?)).ok()?;
+                if times.every_ms == 0 {
+                    return None;
+                }
+                delay = Duration::from_millis(times.every_ms).saturating_sub(started.elapsed());
+            }
+        }]);
+        Ok(Box::new(Call {
+            session: Arc::clone(&self.session),
+            replies,
+            _task: task,
+            _permit: permit,
+        }))
+    }
+
+    fn check_api_request(&self, request: &RawRequest) -> Result<(), Failure> {
+        if request_size(request) > MAX_REQUEST_BYTES {
+            let message = format!(
+                "the {} exceeds the limit of {} KiB",
+                match request {
+                    RawRequest::Get(_) => "request path",
+                    RawRequest::Exec(_) => "exec command",
+                },
+                MAX_REQUEST_BYTES >> 10
+            );
+            return Err(failure("invalid", message));
+        }
+        self.session
+            .authorize_raw(request)
+            .map_err(to_plugin_failure)
+    }
 }
 
 fn request_size(request: &RawRequest) -> usize {

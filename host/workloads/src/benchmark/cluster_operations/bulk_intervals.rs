@@ -9,10 +9,8 @@ use std::{
 use kperf_cluster::session::bulk::{Bulk, BulkObserver};
 use kperf_engine::phase_result::{Interval, LoadState, counter};
 use kperf_results::interval_state;
-use kperf_run::{LoadFeed, output::run_exporters::IntervalSender};
+use kperf_run::{LiveThresholds, LoadFeed, output::run_exporters::IntervalSender};
 use parking_lot::Mutex;
-
-use crate::benchmark::background_load::BackgroundLoads;
 
 /// Dropping it ends the last interval.
 pub(super) struct BulkIntervals {
@@ -27,19 +25,24 @@ pub(super) struct BulkIntervals {
 
 impl BulkIntervals {
     /// Returns `None` if neither a threshold nor an exporter needs intervals.
-    pub(super) fn start(bulk: &Bulk, name: &str, loads: &BackgroundLoads) -> Option<Arc<Self>> {
-        let is_live = loads.thresholds.is_live();
-        if !is_live && !loads.feed.has_exporters() {
+    pub(super) fn start(
+        bulk: &Bulk,
+        name: &str,
+        thresholds: &LiveThresholds,
+        exporters: &IntervalSender,
+    ) -> Option<Arc<Self>> {
+        let is_live = thresholds.is_live();
+        if !is_live && !exporters.has_exporters() {
             return None;
         }
         let intervals = Arc::new(Self {
             name: name.to_owned(),
             observer: bulk.observe(),
-            exporters: loads.feed.clone(),
-            thresholds: is_live.then(|| loads.thresholds.feed(bulk.end_signal())),
+            exporters: exporters.clone(),
+            thresholds: is_live.then(|| thresholds.feed(bulk.end_signal())),
             current: Mutex::new((Instant::now(), 0)),
         });
-        let (weak, length) = (Arc::downgrade(&intervals), loads.thresholds.interval());
+        let (weak, length) = (Arc::downgrade(&intervals), thresholds.interval());
         let mut deadline = tokio::time::Instant::now();
         tokio::spawn(async move {
             loop {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
-    Operation as ApiOperation, OperationType,
+    Operation as ApiOperation, OperationType, Session,
     api::Code,
     session::bulk::{self, Bulk, BulkRecording},
 };
@@ -13,7 +13,9 @@ use kperf_engine::{
 };
 use kperf_monitoring::server_metrics::request_labels::SeriesClasses;
 use kperf_results::{names::code, report_builder::MeasuredPhase};
-use kperf_run::{LiveThresholds, Observation, count_work};
+use kperf_run::{
+    LiveThresholds, Observation, Run, count_work, output::run_exporters::IntervalSender,
+};
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{
@@ -24,9 +26,12 @@ use kperf_runtime::{
 
 use super::{bulk_intervals::BulkIntervals, dry_run_bulk::DryRunBulk, parse_patch_type};
 use crate::benchmark::{
-    host_state::{Host, to_plugin_failure},
-    measured_work::MeasuredWork,
+    call_failure::to_plugin_failure,
+    change_guard::ChangeGuard,
+    measured_work::{MeasuredWork, WorkTracker},
+    progress::ProgressDisplay,
     result_recorder::Recorder,
+    shared::Shared,
 };
 
 /// Maximum number of error messages that are returned to the plugin.
@@ -44,15 +49,77 @@ pub(super) enum Accounting {
     Unmeasured,
 }
 
-pub(super) async fn start(
-    host: &Host,
-    options: BulkOptions,
-    accounting: Accounting,
-) -> Result<Box<dyn BulkHandle>, Failure> {
-    Ok(match host.check_can_modify() {
-        Ok(()) => Box::new(RunningBulk::start(host, options, accounting).await?),
-        Err(_) => Box::new(DryRunBulk(Arc::clone(&host.declared))),
-    })
+/// Starts the bulk operations of a plugin.
+pub(super) struct Bulks {
+    session: Arc<Session>,
+    recorder: Arc<Recorder>,
+    progress: Arc<ProgressDisplay>,
+    guard: Arc<ChangeGuard>,
+    work: Arc<WorkTracker>,
+    thresholds: LiveThresholds,
+    exporters: IntervalSender,
+    observation: Option<Arc<Observation>>,
+    classes: Arc<SeriesClasses>,
+}
+
+impl Bulks {
+    pub(super) fn new(run: &Run, shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            recorder: Arc::clone(&shared.recorder),
+            progress: Arc::clone(&shared.progress),
+            guard: Arc::clone(&shared.guard),
+            work: Arc::clone(&shared.work),
+            thresholds: run.thresholds.clone(),
+            exporters: run.exporters.interval_sender(),
+            observation: shared.observation.clone(),
+            classes: Arc::clone(&run.classes),
+        }
+    }
+
+    pub(super) async fn start(
+        &self,
+        options: BulkOptions,
+        accounting: Accounting,
+    ) -> Result<Box<dyn BulkHandle>, Failure> {
+        if self.guard.check_can_modify().is_err() {
+            return Ok(Box::new(DryRunBulk(Arc::clone(&self.guard))));
+        }
+        let is_unmeasured = accounting == Accounting::Unmeasured;
+        let work = if is_unmeasured {
+            self.work.enter_setup().await;
+            None
+        } else {
+            Some(self.work.start_work_without_warm_up().await)
+        };
+        let session_options = bulk::BulkOptions {
+            name: options.name.clone(),
+            rate_per_sec: options.rate_per_second,
+            burst: options.burst,
+            in_flight: options.in_flight,
+            scheduled: options.scheduled,
+            stop_on_failure: options.stop_on_failure,
+        };
+        let bulk = Bulk::start(&self.session, &session_options).map_err(to_plugin_failure)?;
+        self.progress.add_bulk(&options.name, bulk.unfinished());
+        let intervals = if is_unmeasured {
+            None
+        } else {
+            BulkIntervals::start(&bulk, &options.name, &self.thresholds, &self.exporters)
+        };
+        let phase = PendingPhase {
+            recording: Some(bulk.recording()),
+            thresholds: self.thresholds.clone(),
+            _intervals: intervals,
+            work,
+            observation: self.observation.clone(),
+            classes: Arc::clone(&self.classes),
+            earlier_pauses: self.recorder.pauses.total(),
+            options: session_options,
+            recorder: Arc::clone(&self.recorder),
+        };
+        Ok(Box::new(RunningBulk { bulk, phase }))
+    }
 }
 
 struct RunningBulk {
@@ -74,49 +141,6 @@ struct PendingPhase {
     classes: Arc<SeriesClasses>,
     /// The sum of the process's pauses before the bulk.
     earlier_pauses: Duration,
-}
-
-impl RunningBulk {
-    async fn start(
-        host: &Host,
-        options: BulkOptions,
-        accounting: Accounting,
-    ) -> Result<Self, Failure> {
-        let is_unmeasured = accounting == Accounting::Unmeasured;
-        let work = if is_unmeasured {
-            host.enter_setup().await;
-            None
-        } else {
-            Some(host.start_work_without_warm_up().await)
-        };
-        let session_options = bulk::BulkOptions {
-            name: options.name.clone(),
-            rate_per_sec: options.rate_per_second,
-            burst: options.burst,
-            in_flight: options.in_flight,
-            scheduled: options.scheduled,
-            stop_on_failure: options.stop_on_failure,
-        };
-        let bulk = Bulk::start(&host.session, &session_options).map_err(to_plugin_failure)?;
-        host.progress.add_bulk(&options.name, bulk.unfinished());
-        let intervals = if is_unmeasured {
-            None
-        } else {
-            BulkIntervals::start(&bulk, &options.name, &host.loads)
-        };
-        let phase = PendingPhase {
-            recording: Some(bulk.recording()),
-            thresholds: host.loads.thresholds.clone(),
-            _intervals: intervals,
-            work,
-            observation: host.observation.clone(),
-            classes: Arc::clone(&host.loads.classes),
-            earlier_pauses: host.recorder.pauses.total(),
-            options: session_options,
-            recorder: Arc::clone(&host.recorder),
-        };
-        Ok(Self { bulk, phase })
-    }
 }
 
 impl PendingPhase {

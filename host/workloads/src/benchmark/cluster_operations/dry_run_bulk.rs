@@ -8,11 +8,10 @@ use kperf_runtime::{
     benchmark::{Action, BulkHandle, BulkOutcome, Need, Operation},
     failure,
 };
-use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::bulk_operation::to_api_operation;
-use crate::benchmark::dry_run::{Declarations, WRITE_DENIED};
+use crate::benchmark::change_guard::{ChangeGuard, Declarations, WRITE_DENIED};
 
 impl Declarations {
     pub(super) fn add_operations(&mut self, operations: Vec<Operation>, need: Need) {
@@ -58,14 +57,14 @@ impl Declarations {
     }
 }
 
-pub(super) struct DryRunBulk(pub(super) Arc<Mutex<Declarations>>);
+pub(super) struct DryRunBulk(pub(super) Arc<ChangeGuard>);
 
 #[async_trait]
 impl BulkHandle for DryRunBulk {
     async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure> {
         let operations = actions.into_iter().flat_map(|action| action.operations);
         self.0
-            .lock()
+            .declarations()
             .add_operations(operations.collect(), Need::Required);
         Err(failure("denied", WRITE_DENIED))
     }

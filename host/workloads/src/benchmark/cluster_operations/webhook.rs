@@ -22,10 +22,13 @@ use hyper_util::{
     server::conn::auto,
 };
 use kperf_cluster::{
+    Session,
     access::grant::{self, Verb},
     api::typed_objects::IntoJson as _,
     k8s_openapi::{ByteString, api::admissionregistration::v1::WebhookClientConfig},
 };
+use kperf_engine::config::Target;
+use kperf_run::Run;
 use kperf_runtime::{Failure, benchmark::WebhookHandle, failure};
 use rustls::ServerConfig;
 use rustls_pki_types::PrivateKeyDer;
@@ -39,7 +42,9 @@ use tokio_rustls::TlsAcceptor;
 use self::body_memory_limit::{BodyBudget, MAX_BODY_BYTES};
 use crate::benchmark::{
     api_server_monitoring::acquire_handle_permit,
-    host_state::{Host, to_plugin_failure},
+    call_failure::{to_plugin_failure, unless_stopped},
+    change_guard::ChangeGuard,
+    shared::Shared,
 };
 
 /// Each open webhook occupies a local port.
@@ -59,21 +64,6 @@ const REGISTER_REQUEST: grant::Request<'static> = grant::Request {
     name: None,
 };
 
-/// The limits that all webhooks of a run share.
-pub(in crate::benchmark) struct WebhookLimits {
-    permits: Arc<Semaphore>,
-    bodies: BodyBudget,
-}
-
-impl Default for WebhookLimits {
-    fn default() -> Self {
-        Self {
-            permits: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
-            bodies: BodyBudget::default(),
-        }
-    }
-}
-
 struct Webhook {
     client_config: String,
     delay_ms: AtomicU64,
@@ -84,40 +74,63 @@ struct Webhook {
 
 struct Handle(Arc<Webhook>);
 
-/// Starts a webhook that serves requests until the run's runtime shuts down.
-pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookHandle>, Failure> {
-    host.check_can_modify()?;
-    host.session
-        .authorize(&REGISTER_REQUEST)
-        .map_err(to_plugin_failure)?;
-    let permit = acquire_handle_permit(&host.webhook_limits.permits, MAX_WEBHOOKS, "webhooks")?;
-    let bind = listen_address::bind(address, &host.target, host.targets_simulator);
-    let (name, listener) = host.unless_stopped(bind).await?;
-    let to_failure = |error: Box<dyn Error + Send + Sync>| {
-        failure(
-            "failed",
-            format!("cannot start the webhook server: {error}"),
-        )
-    };
-    let port = listener
-        .local_addr()
-        .map_err(|error| to_failure(error.into()))?
-        .port();
-    let (ca_pem, tls) = self_signed_tls(name.trim_matches(['[', ']'])).map_err(to_failure)?;
-    let client_config = WebhookClientConfig {
-        url: Some(format!("https://{name}:{port}/")),
-        ca_bundle: Some(ByteString(ca_pem.into_bytes())),
-        ..WebhookClientConfig::default()
-    };
-    let webhook = Arc::new(Webhook {
-        client_config: client_config.into_json().to_string(),
-        delay_ms: AtomicU64::new(0),
-        calls: AtomicU64::new(0),
-        bodies: host.webhook_limits.bodies.clone(),
-        _permit: permit,
-    });
-    tokio::spawn(accept(listener, tls, Arc::clone(&webhook)));
-    Ok(Box::new(Handle(webhook)))
+/// Starts webhooks within the limits that all webhooks of a run share.
+pub(super) struct Webhooks {
+    session: Arc<Session>,
+    guard: Arc<ChangeGuard>,
+    target: Target,
+    targets_simulator: bool,
+    permits: Arc<Semaphore>,
+    bodies: BodyBudget,
+}
+
+impl Webhooks {
+    pub(super) fn new(run: &Run, shared: &Shared) -> Self {
+        Self {
+            session: Arc::clone(&shared.session),
+            guard: Arc::clone(&shared.guard),
+            target: run.target.server.clone(),
+            targets_simulator: run.has_own_simulator(),
+            permits: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
+            bodies: BodyBudget::default(),
+        }
+    }
+
+    /// Starts a webhook that serves requests until the run's runtime shuts down.
+    pub(super) async fn start(&self, address: &str) -> Result<Box<dyn WebhookHandle>, Failure> {
+        self.guard.check_can_modify()?;
+        self.session
+            .authorize(&REGISTER_REQUEST)
+            .map_err(to_plugin_failure)?;
+        let permit = acquire_handle_permit(&self.permits, MAX_WEBHOOKS, "webhooks")?;
+        let bind = listen_address::bind(address, &self.target, self.targets_simulator);
+        let (name, listener) = unless_stopped(self.session.stop(), bind).await?;
+        let to_failure = |error: Box<dyn Error + Send + Sync>| {
+            failure(
+                "failed",
+                format!("cannot start the webhook server: {error}"),
+            )
+        };
+        let port = listener
+            .local_addr()
+            .map_err(|error| to_failure(error.into()))?
+            .port();
+        let (ca_pem, tls) = self_signed_tls(name.trim_matches(['[', ']'])).map_err(to_failure)?;
+        let client_config = WebhookClientConfig {
+            url: Some(format!("https://{name}:{port}/")),
+            ca_bundle: Some(ByteString(ca_pem.into_bytes())),
+            ..WebhookClientConfig::default()
+        };
+        let webhook = Arc::new(Webhook {
+            client_config: client_config.into_json().to_string(),
+            delay_ms: AtomicU64::new(0),
+            calls: AtomicU64::new(0),
+            bodies: self.bodies.clone(),
+            _permit: permit,
+        });
+        tokio::spawn(accept(listener, tls, Arc::clone(&webhook)));
+        Ok(Box::new(Handle(webhook)))
+    }
 }
 
 /// Generates a self-signed certificate for a host name or IP address. Returns it as PEM, with a TLS acceptor.

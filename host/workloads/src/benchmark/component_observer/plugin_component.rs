@@ -1,7 +1,9 @@
 //! Reads and authorises a component that a plugin names.
 
+use std::sync::Arc;
+
 use kperf_cluster::{
-    RawRequest,
+    RawRequest, Session,
     observe::{Address, ComponentSpec, PodAccess, Source, Verification},
 };
 use kperf_input::{
@@ -13,126 +15,145 @@ use kperf_runtime::{Failure, failure};
 use serde_json::Value;
 
 use crate::benchmark::{
-    cluster_operations::url_fetch::UrlFetch,
-    host_state::{Host, to_plugin_failure},
+    Benchmark, call_failure::to_plugin_failure, change_guard::ChangeGuard,
+    cluster_operations::url_fetch::UrlFetch, run_namespace::RunSetup, shared::Shared,
 };
 
 const MAX_ENTRY_BYTES: usize = 16 << 10;
 
-pub(super) fn resolve(host: &Host, entry: &str) -> Result<Vec<ComponentSpec>, Failure> {
-    let benchmark = &host.benchmark;
-    if entry.len() > MAX_ENTRY_BYTES {
-        return Err(invalid("", "the component exceeds the limit of 16 KiB"));
-    }
-    let entry: Value = serde_json::from_str(entry).map_err(|error| invalid("", error))?;
-    if !entry["pprof"].is_null() {
-        return Err(invalid("pprof", "is supported only in `observe`"));
-    }
-    if host
-        .thresholds
-        .planned
-        .components
-        .iter()
-        .any(|spec| entry["name"] == spec.name)
-    {
-        return Err(invalid(
-            "",
-            format!(
-                "`observe` also has a component {}; rename it",
-                entry["name"]
-            ),
-        ));
-    }
-    let files = if benchmark.plugin.is_trusted() {
-        &benchmark.files
-    } else {
-        &FileAccess::none()
-    };
-    let mut components = read_component(&entry, files).map_err(|mut error| {
-        let problem = error.problems.swap_remove(0);
-        invalid(&problem.path, problem.message)
-    })?;
-    substitute_run_scope(
-        &mut components.specs,
-        host.setup.namespace(),
-        host.setup.run_id().unwrap_or_default(),
-    )
-    .map_err(|error| invalid("", error))?;
-    for spec in &mut components.specs {
-        match authorize_as_fetch(host, spec) {
-            Some(result) => {
-                result?;
-                declare_or_disable_port_forward(host, spec);
-            }
-            None if benchmark.plugin.is_trusted() => {
-                host.declared.lock().components.push(spec.clone());
-            }
-            None => {
-                return Err(failure(
-                    "denied",
-                    "a third-party plugin cannot use `pods`, `serviceAccount` or `tls`; add the component to `observe`",
-                ));
-            }
-        }
-    }
-    for (token, problem) in components.external_tokens {
-        if benchmark.mode != Mode::Validate && !benchmark.allowed_tokens.contains(&token) {
-            return Err(invalid(&problem.path, problem.message));
-        }
-    }
-    Ok(components.specs)
+pub(super) struct ComponentResolver {
+    benchmark: Arc<Benchmark>,
+    session: Arc<Session>,
+    guard: Arc<ChangeGuard>,
+    setup: Arc<RunSetup>,
+    user_components: Vec<ComponentSpec>,
 }
 
-/// Applies the rules of `call.fetch` or `call.fetch-url`. Returns `None` if neither could send the requests.
-fn authorize_as_fetch(host: &Host, spec: &ComponentSpec) -> Option<Result<(), Failure>> {
-    let endpoint = match &spec.source {
-        Source::Endpoint(endpoint) if endpoint.service_account.is_none() => endpoint,
-        _ => return None,
-    };
-    let path = &endpoint.path;
-    let (resource, object) = match (&endpoint.address, &endpoint.tls) {
-        (
-            Address::Host(authority),
-            None
-            | Some(Verification::Verify {
-                ca: None,
-                server_name: None,
-            }),
-        ) => {
-            let scheme = endpoint.tls.as_ref().map_or("http", |_| "https");
-            let url = format!("{scheme}://{authority}{path}");
-            return Some(UrlFetch::authorized_uri(&url, &host.benchmark).map(drop));
+impl ComponentResolver {
+    pub(super) fn new(shared: &Shared, setup: &Arc<RunSetup>) -> Self {
+        Self {
+            benchmark: Arc::clone(&shared.benchmark),
+            session: Arc::clone(&shared.session),
+            guard: Arc::clone(&shared.guard),
+            setup: Arc::clone(setup),
+            user_components: shared.thresholds.planned.components.to_vec(),
         }
-        (Address::Service { name, .. }, None | Some(Verification::Skip)) => ("services", name),
-        (Address::Pod { name, .. }, None | Some(Verification::Skip)) => ("pods", name),
-        _ => return None,
-    };
-    let path = format!(
-        "/api/v1/namespaces/{}/{resource}/{}/proxy{path}",
-        object.namespace, object.name
-    );
-    let result = host.session.authorize_raw(&RawRequest::Get(path));
-    Some(result.map_err(to_plugin_failure))
-}
+    }
 
-/// A port forward also reaches the ports that are bound to loopback, which a third-party plugin's grant does not cover.
-fn declare_or_disable_port_forward(host: &Host, spec: &mut ComponentSpec) {
-    let Source::Endpoint(endpoint) = &mut spec.source else {
-        return;
-    };
-    if !host.benchmark.plugin.is_trusted() {
-        endpoint.pod_access = PodAccess::Proxy;
-    } else if let Address::Service { name, .. } | Address::Pod { name, .. } = &endpoint.address {
+    pub(super) fn resolve(&self, entry: &str) -> Result<Vec<ComponentSpec>, Failure> {
+        let benchmark = &self.benchmark;
+        if entry.len() > MAX_ENTRY_BYTES {
+            return Err(invalid("", "the component exceeds the limit of 16 KiB"));
+        }
+        let entry: Value = serde_json::from_str(entry).map_err(|error| invalid("", error))?;
+        if !entry["pprof"].is_null() {
+            return Err(invalid("pprof", "is supported only in `observe`"));
+        }
+        if self
+            .user_components
+            .iter()
+            .any(|spec| entry["name"] == spec.name)
+        {
+            return Err(invalid(
+                "",
+                format!(
+                    "`observe` also has a component {}; rename it",
+                    entry["name"]
+                ),
+            ));
+        }
+        let files = if benchmark.plugin.is_trusted() {
+            &benchmark.files
+        } else {
+            &FileAccess::none()
+        };
+        let mut components = read_component(&entry, files).map_err(|mut error| {
+            let problem = error.problems.swap_remove(0);
+            invalid(&problem.path, problem.message)
+        })?;
+        substitute_run_scope(
+            &mut components.specs,
+            self.setup.definition().namespace(),
+            self.setup.definition().run_id().unwrap_or_default(),
+        )
+        .map_err(|error| invalid("", error))?;
+        for spec in &mut components.specs {
+            match self.authorize_as_fetch(spec) {
+                Some(result) => {
+                    result?;
+                    self.declare_or_disable_port_forward(spec);
+                }
+                None if benchmark.plugin.is_trusted() => {
+                    self.guard.declarations().components.push(spec.clone());
+                }
+                None => {
+                    return Err(failure(
+                        "denied",
+                        "a third-party plugin cannot use `pods`, `serviceAccount` or `tls`; add the component to `observe`",
+                    ));
+                }
+            }
+        }
+        for (token, problem) in components.external_tokens {
+            if benchmark.mode != Mode::Validate && !benchmark.allowed_tokens.contains(&token) {
+                return Err(invalid(&problem.path, problem.message));
+            }
+        }
+        Ok(components.specs)
+    }
+
+    /// Applies the rules of `call.fetch` or `call.fetch-url`. Returns `None` if neither could send the requests.
+    fn authorize_as_fetch(&self, spec: &ComponentSpec) -> Option<Result<(), Failure>> {
+        let endpoint = match &spec.source {
+            Source::Endpoint(endpoint) if endpoint.service_account.is_none() => endpoint,
+            _ => return None,
+        };
+        let path = &endpoint.path;
+        let (resource, object) = match (&endpoint.address, &endpoint.tls) {
+            (
+                Address::Host(authority),
+                None
+                | Some(Verification::Verify {
+                    ca: None,
+                    server_name: None,
+                }),
+            ) => {
+                let scheme = endpoint.tls.as_ref().map_or("http", |_| "https");
+                let url = format!("{scheme}://{authority}{path}");
+                return Some(UrlFetch::authorized_uri(&url, &self.benchmark).map(drop));
+            }
+            (Address::Service { name, .. }, None | Some(Verification::Skip)) => ("services", name),
+            (Address::Pod { name, .. }, None | Some(Verification::Skip)) => ("pods", name),
+            _ => return None,
+        };
         let path = format!(
-            "/api/v1/namespaces/{}/pods/{}/portforward",
-            name.namespace, name.name
+            "/api/v1/namespaces/{}/{resource}/{}/proxy{path}",
+            object.namespace, object.name
         );
-        for method in ["GET", "POST"] {
-            host.declared
-                .lock()
-                .intents
-                .optional_mut()
-                .add_http(method, &path, None);
+        let result = self.session.authorize_raw(&RawRequest::Get(path));
+        Some(result.map_err(to_plugin_failure))
+    }
+
+    /// A port forward also reaches the ports that are bound to loopback, which a third-party plugin's grant does not cover.
+    fn declare_or_disable_port_forward(&self, spec: &mut ComponentSpec) {
+        let Source::Endpoint(endpoint) = &mut spec.source else {
+            return;
+        };
+        if !self.benchmark.plugin.is_trusted() {
+            endpoint.pod_access = PodAccess::Proxy;
+        } else if let Address::Service { name, .. } | Address::Pod { name, .. } = &endpoint.address
+        {
+            let path = format!(
+                "/api/v1/namespaces/{}/pods/{}/portforward",
+                name.namespace, name.name
+            );
+            for method in ["GET", "POST"] {
+                self.guard
+                    .declarations()
+                    .intents
+                    .optional_mut()
+                    .add_http(method, &path, None);
+            }
         }
     }
 }

@@ -15,11 +15,13 @@ use kperf_runtime::benchmark::BenchmarkHost;
 use serde_json::Value;
 use tracing::subscriber::NoSubscriber;
 
-use super::{Declarations, discover_kinds};
+use super::discover_kinds;
 use crate::{
     benchmark::{
-        Benchmark, check_thresholds, grant_preflight,
-        host_state::Host,
+        Benchmark,
+        change_guard::Declarations,
+        check_thresholds, grant_preflight,
+        host::Host,
         plugin_execution::{self, PluginOutcome},
         virtual_nodes::eks,
     },
@@ -151,7 +153,7 @@ pub(super) fn silent_dry_run(
     let (runtime, stop) = (run.runtime()?, &run.job.stop);
     let host = Arc::new(Host::new(&run, dry_run_benchmark, plugins, live)?);
     let plugin_run = benchmark.plugin.run_benchmark(
-        plugin_execution::run_context(&run, &host.benchmark),
+        plugin_execution::run_context(&run, &host.shared.benchmark),
         &benchmark.config,
         Arc::clone(&host) as Arc<dyn BenchmarkHost>,
     );
@@ -176,7 +178,7 @@ pub(super) fn silent_dry_run(
         )),
     };
     let outcome = outcome.unwrap_or(PluginOutcome::Interrupted);
-    let mut declared = host.take_declared();
+    let mut declared = host.shared.take_declared();
     declared.has_passed = outcome.is_pass();
     if let PluginOutcome::Failed(error) = &outcome {
         let is_denial = error.details().plugin_code.as_deref() == Some("denied");

@@ -13,7 +13,7 @@ use kperf_runtime::{
 };
 
 use super::{PAGE_CAPTURE_BYTES, PAGE_SIZE, PluginTracker, to_failure};
-use crate::benchmark::host_state::unless_stopped;
+use crate::benchmark::call_failure::unless_stopped;
 
 #[async_trait]
 impl TrackerHandle for PluginTracker {

@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 use tokio::process::Child;
 
-use crate::benchmark::host_state::interrupted;
+use crate::benchmark::call_failure::interrupted;
 
 /// Only this many bytes from the end of a program's output are returned.
 const MAX_OUTPUT_BYTES: u64 = 16 << 10;

@@ -27,7 +27,8 @@ use super::{PHASE_DISTRIBUTIONS, exit_to_failure};
 use crate::{
     benchmark::{
         background_load::{
-            handle::load_outcome, limits::LoadPermit, phase_name, standby::StartHandshake,
+            handle::load_outcome, limits::LoadPermit, load_request::phase_name,
+            standby::StartHandshake,
         },
         progress::ProgressDisplay,
         result_recorder::{Recorder, RunnerGroupInfo},
