@@ -15,7 +15,7 @@ use tokio::{sync::watch, time::Instant};
 
 use super::{
     Run,
-    workload::{ActiveRun, RunState},
+    workload::{ActiveRun, Measurement, RunState},
 };
 use crate::output::live_progress::{LiveView, StepProgress};
 
@@ -89,7 +89,7 @@ impl CleanupOutcome {
 }
 
 /// Deletes the runners, then the objects, then the nodes. Adds the outcome to the report, or else prints it.
-pub(super) fn clean_up(active: &mut ActiveRun<'_>, live: &LiveView) {
+pub(super) fn clean_up(active: &mut ActiveRun<impl Measurement>, live: &LiveView) {
     let ActiveRun {
         run, measurement, ..
     } = active;

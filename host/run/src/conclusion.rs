@@ -19,7 +19,7 @@ use super::{
     Invocation, Measured, Run, evaluate_thresholds,
     job::RunOutcome,
     server_warnings,
-    workload::{ActiveRun, RunState},
+    workload::{ActiveRun, Measurement, RunState},
 };
 use crate::output::{live_progress::LiveView, run_exporters::Exporters};
 
@@ -38,7 +38,7 @@ pub struct FinishedRun {
 
 /// Concludes and exports each run. Returns the most severe error of the runs without a report, if there are any.
 pub(super) fn conclude_runs(
-    runs: Vec<ActiveRun<'_>>,
+    runs: Vec<ActiveRun<impl Measurement>>,
     live: &LiveView,
 ) -> Result<FinishedRun, ExitError> {
     let has_several = runs.len() > 1;
@@ -189,8 +189,13 @@ impl Run {
             (exit, None)
         } else if measured.is_dry_run {
             let exit = conclude_dry_run(&mut report, inputs, invocation);
+            // A dry run has no result line.
+            let summary = Summary {
+                result: None,
+                ..Summary::from_report(&report, on_stderr, &invocation.warnings)
+            };
             (
-                print_and_export(report, exit, self.exporters, on_stderr, invocation),
+                exit.with_outputs(export(report, summary, self.exporters, invocation)),
                 None,
             )
         } else {

@@ -90,25 +90,47 @@ pub fn execute<W: Workload>(
     target: &RunTarget,
     mut live: LiveView,
 ) -> Result<FinishedRun, ExitError> {
+    let runs = measure_and_clean_up(plans, target, &mut live)?;
+    conclusion::conclude_runs(runs, &live)
+}
+
+/// Like [`execute`], for a workload that has to run to determine its plan. `inspect` reads that plan from the measurement.
+pub fn execute_dry_run<W: Workload, T>(
+    job: Job,
+    workload: W,
+    target: &RunTarget,
+    mut live: LiveView,
+    inspect: impl FnOnce(&W::Measurement) -> Option<T>,
+) -> Result<(Exit, Option<T>), ExitError> {
+    let runs = measure_and_clean_up(vec![(job, workload)], target, &mut live)?;
+    let plan = runs.first().and_then(|active| inspect(&active.measurement));
+    Ok((conclusion::conclude_runs(runs, &live)?.exit, plan))
+}
+
+fn measure_and_clean_up<W: Workload>(
+    plans: Vec<(Job, W)>,
+    target: &RunTarget,
+    live: &mut LiveView,
+) -> Result<Vec<ActiveRun<W::Measurement>>, ExitError> {
     let mut runs = Vec::with_capacity(plans.len());
     for (job, workload) in plans {
-        let run = Run::start(job, target.clone(), &live)?;
-        let measurement = workload.open(&run, &live)?;
-        runs.push(ActiveRun::new(run, Box::new(measurement)));
+        let run = Run::start(job, target.clone(), live)?;
+        let measurement = workload.open(&run, live)?;
+        runs.push(ActiveRun::new(run, measurement));
     }
     // Nothing returns between the set-up and the cleanup.
     let measured = without_unwinding(|| {
         for active in &mut runs {
-            setup::set_up(active, &live)?;
+            setup::set_up(active, live)?;
         }
-        measurement::measure(&mut runs, &mut live)
+        measurement::measure(&mut runs, live)
     });
     // A later run may use a CRD of an earlier run.
     for active in runs.iter_mut().rev() {
-        cleanup::clean_up(active, &live);
+        cleanup::clean_up(active, live);
     }
     measured?;
-    conclusion::conclude_runs(runs, &live)
+    Ok(runs)
 }
 
 fn without_unwinding(stages: impl FnOnce() -> Result<(), ExitError>) -> Result<(), ExitError> {

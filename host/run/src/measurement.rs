@@ -11,12 +11,15 @@ use run_result::rates::measured;
 
 use super::{
     Run, StopReason,
-    workload::{ActiveRun, RunState},
+    workload::{ActiveRun, Measurement, RunState},
 };
 use crate::output::{live_progress::LiveView, run_exporters};
 
 /// Stores a report, or the reason why there is none, in each run. Returns an error if no run has started to measure.
-pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result<(), ExitError> {
+pub(super) fn measure(
+    runs: &mut [ActiveRun<impl Measurement>],
+    live: &mut LiveView,
+) -> Result<(), ExitError> {
     let Some(invocation) = runs.first().map(|active| active.run.job.invocation.clone()) else {
         return Ok(());
     };
@@ -53,15 +56,13 @@ pub(super) fn measure(runs: &mut [ActiveRun<'_>], live: &mut LiveView) -> Result
     Ok(())
 }
 
-fn in_progress<'r, 'a>(
-    runs: &'r mut [ActiveRun<'a>],
-) -> impl Iterator<Item = &'r mut ActiveRun<'a>> {
+fn in_progress<M>(runs: &mut [ActiveRun<M>]) -> impl Iterator<Item = &mut ActiveRun<M>> {
     runs.iter_mut()
         .filter(|active| matches!(active.state, RunState::InProgress))
 }
 
 /// Adds the findings and the metrics that do not depend on the workload, and passes the report back to the workload.
-fn complete_report(active: &mut ActiveRun<'_>, live: &LiveView) {
+fn complete_report(active: &mut ActiveRun<impl Measurement>, live: &LiveView) {
     let (run, Some(measured)) = (&active.run, active.state.measured_mut()) else {
         return;
     };
@@ -79,7 +80,7 @@ fn complete_report(active: &mut ActiveRun<'_>, live: &LiveView) {
 }
 
 /// Starts one observer of the API servers for all runs, and waits for its first scrape.
-fn start_observer(runs: &[ActiveRun<'_>]) -> Option<Observer> {
+fn start_observer(runs: &[ActiveRun<impl Measurement>]) -> Option<Observer> {
     let first = &runs.first()?.run;
     let thresholds: Vec<_> = runs
         .iter()
@@ -100,7 +101,10 @@ fn start_observer(runs: &[ActiveRun<'_>]) -> Option<Observer> {
 }
 
 /// Adds the servers' metrics for all runs together to each report, and compares them with the requests that the runs have sent.
-fn add_server_metrics(observations: Option<&Observations>, runs: &mut [ActiveRun<'_>]) {
+fn add_server_metrics(
+    observations: Option<&Observations>,
+    runs: &mut [ActiveRun<impl Measurement>],
+) {
     let has_several = runs.len() > 1;
     let (mut results, classes) = (Vec::new(), SeriesClasses::default());
     for active in runs {

@@ -139,9 +139,9 @@ pub(super) struct CleanupGuard {
 }
 
 /// A run on its way through the stages.
-pub(super) struct ActiveRun<'a> {
+pub(super) struct ActiveRun<M> {
     // Dropped first, because it may have tasks on the run's runtime.
-    pub(super) measurement: Box<dyn Measurement + 'a>,
+    pub(super) measurement: M,
     pub(super) run: Run,
     /// Held from the set-up to the end of the cleanup, if the run may create objects.
     pub(super) cleanup_guard: Option<CleanupGuard>,
@@ -151,8 +151,8 @@ pub(super) struct ActiveRun<'a> {
     pub(super) has_leftovers: bool,
 }
 
-impl<'a> ActiveRun<'a> {
-    pub(super) fn new(run: Run, measurement: Box<dyn Measurement + 'a>) -> Self {
+impl<M> ActiveRun<M> {
+    pub(super) fn new(run: Run, measurement: M) -> Self {
         Self {
             measurement,
             run,

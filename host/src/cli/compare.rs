@@ -165,7 +165,7 @@ impl View<'_> {
             // The result line must not become a part of the Markdown document.
             let summary = Summary {
                 text: String::new(),
-                result,
+                result: Some(result),
                 on_stderr: true,
             };
             return invocation.summaries.print(summary) && is_printed;
@@ -181,7 +181,7 @@ impl View<'_> {
         let text = out.into_text();
         invocation.summaries.print(Summary {
             text,
-            result,
+            result: Some(result),
             on_stderr,
         })
     }

@@ -46,7 +46,8 @@ pub fn style(on_stderr: bool) -> Style {
 pub struct Summary {
     /// Rendered by a [`kperf_results::terminal_summary::Layout`], in the [`style`] of its stream.
     pub text: String,
-    pub result: ResultLine,
+    /// `None` if the summary does not count towards the result line.
+    pub result: Option<ResultLine>,
     pub on_stderr: bool,
 }
 
@@ -55,7 +56,7 @@ impl Summary {
         warnings.record_findings(report);
         Self {
             text: render_report(report, style(on_stderr)),
-            result: ResultLine::from_report(report),
+            result: Some(ResultLine::from_report(report)),
             on_stderr,
         }
     }
@@ -75,13 +76,12 @@ impl Summaries {
     pub fn print(&self, summary: Summary) -> bool {
         let is_printed = report_failure(print_sanitised(&summary.text, summary.on_stderr));
         let mut printed = self.0.lock();
-        printed.results.push(summary.result);
+        printed.results.extend(summary.result);
         printed.on_stderr |= summary.on_stderr || !is_printed;
         is_printed
     }
 
-    /// Omits the result line for the summaries so far: a dry run has no result, and the launcher of a pod reports the result
-    /// of the pod.
+    /// Omits the result line for the summaries so far: the launcher of a pod reports the result of the pod.
     pub fn discard_results(&self) {
         *self.0.lock() = Printed::default();
     }

@@ -8,11 +8,14 @@ use crate::{
     Run,
     output::live_progress::LiveView,
     server_warnings,
-    workload::{ActiveRun, CleanupGuard},
+    workload::{ActiveRun, CleanupGuard, Measurement},
 };
 
 /// Applies the set-up. From here on, the run may own objects, so it must reach its cleanup.
-pub(crate) fn set_up(active: &mut ActiveRun<'_>, live: &LiveView) -> Result<(), ExitError> {
+pub(crate) fn set_up(
+    active: &mut ActiveRun<impl Measurement>,
+    live: &LiveView,
+) -> Result<(), ExitError> {
     let ActiveRun {
         run, measurement, ..
     } = active;

@@ -14,7 +14,6 @@ use kperf_cluster::{
 };
 use kperf_runtime::{Failure, benchmark::Kind, failure};
 use parking_lot::{Mutex, MutexGuard};
-use serde_json::Value;
 
 use crate::load::phases::PreparedPhase;
 
@@ -34,21 +33,6 @@ pub(super) struct Declarations {
     /// Whether the plugin attempted a write that was not a mere declaration.
     pub(super) has_attempted_write: bool,
     pub(super) has_node_pool: bool,
-    pub(super) can_abort: bool,
-    /// Whether the plugin passed a silent dry run.
-    pub(super) has_passed: bool,
-    /// Whether the plugin ended a silent dry run by returning the denial of a write.
-    pub(super) has_ended_at_write: bool,
-    /// Why a silent dry run ended before the plugin had declared everything.
-    pub(super) failure: Option<String>,
-    /// The ID of a silent dry run.
-    pub(super) run_id: String,
-    /// The error of a plugin that rejected its configuration in a silent dry run.
-    pub(super) config_error: Option<String>,
-    pub(super) rendered_digest: Option<Value>,
-    pub(super) keeps_objects: bool,
-    /// The warnings among the findings of the dry run.
-    pub(super) warnings: Vec<String>,
 }
 
 pub(super) struct ChangeGuard {

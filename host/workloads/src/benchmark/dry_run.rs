@@ -1,100 +1,95 @@
-//! The preview of a benchmark, for its dry run and for the consent to change existing objects.
+//! The dry run of a benchmark: the plugin runs with all its writes denied, and its declarations become the plan.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`targets`] | chooses where the plugin runs, and which cluster the plan describes |
+//! | [`planner`] | turns the plugin's declarations into the plan |
+//! | [`silent`] | runs the plugin without output, for a validation and for the consent to change existing objects |
 
-use std::{collections::BTreeSet, rc::Rc};
+mod planner;
+mod silent;
+mod targets;
 
-use kperf_cluster::{
-    RunId,
-    access::{grant::Grant, policy::Policy},
-    provisioning::nodepool,
-    run_preview::Intents,
-};
+use std::sync::atomic::Ordering::Relaxed;
+
 use kperf_engine::config::Target;
-use kperf_input::common_keys::substitute_run_scope;
 use kperf_monitoring::server_metrics::ServerMetrics;
-use kperf_process::{
-    exit_code::{Exit, ExitError, OrExit as _},
-    terminal::warnings::WarningPrinter,
-};
-use kperf_results::threshold::ThresholdSpec;
+use kperf_process::exit_code::ExitError;
 use kperf_run::{
     driver,
     job::{Job, Mode},
     output::{live_progress::LiveView, sink::Destination},
-    preview::{DryRun, Plan, dry_run_cluster, inspect},
+    preview::DryRun,
     run_id,
     setup::Setup,
     signals::{self, EarlyExit},
-    target::{RunTarget, TargetChoice},
 };
 
-use self::silent::silent_dry_run;
 pub use self::silent::{validate_silently, writes};
+use self::{planner::Planner, targets::Targets};
 use super::{
-    Benchmark, change_guard::Declarations, grant_preflight, measurement::BenchmarkWorkload,
-    virtual_nodes::eks,
+    Benchmark,
+    change_guard::Declarations,
+    measurement::{BenchmarkMeasurement, BenchmarkWorkload},
+    shared::Shared,
 };
-use crate::{
-    load::{
-        self,
-        kind_discovery::{self, UnknownKind},
-        phases::PreparedPhase,
-    },
-    runner_group::{Placement, service_account_grants},
+use crate::load::{
+    kind_discovery::{self, UnknownKind},
+    phases::PreparedPhase,
 };
 
-mod silent;
+/// What the host has learnt about a plugin in a dry run.
+pub(super) struct PluginRecord {
+    declared: Declarations,
+    /// Whether the plugin has passed a threshold with `abort`.
+    can_abort: bool,
+    /// Whether the plugin's file turns the cleanup off.
+    keeps_objects: bool,
+}
 
-/// Runs the plugin with all its writes denied, and returns what it has declared.
+impl PluginRecord {
+    pub(super) fn take(shared: &Shared) -> Self {
+        Self {
+            declared: shared.guard.take_declarations(),
+            can_abort: shared.thresholds.can_abort.load(Relaxed),
+            keeps_objects: shared.keeps_objects(),
+        }
+    }
+}
+
+/// Runs the plugin with all its writes denied. The result has a plan if the plugin passes a preview.
 pub(super) fn run(
     mut job: Job,
     mut workload: BenchmarkWorkload,
     live: &LiveView,
 ) -> Result<DryRun, ExitError> {
-    let invocation = &job.invocation.clone();
-    signals::new_stop(invocation);
-    let _early_exit = EarlyExit::allow(invocation);
-    let targets = Targets::choose(&mut job, &workload.benchmark, live)?;
-    let Benchmark {
-        runners,
-        split_between,
-        pools,
-        ..
-    } = &workload.benchmark;
-    let (runners, removes_eks_tolerations) = (runners.clone(), pools.removes_eks_tolerations);
-    let accepts_commands =
-        split_between.is_some() || job.thresholds.iter().any(ThresholdSpec::can_abort);
-    // A dry run has no samples to evaluate.
-    job.thresholds.clear();
-    job.server = ServerMetrics::Off;
-    job.outputs
-        .retain(|output| accepts_dry_run(&output.destination, live));
-    workload
-        .benchmark
-        .kperf
-        .take_if(|result| !accepts_dry_run(&result.destination, live));
+    signals::new_stop(&job.invocation);
+    let _early_exit = EarlyExit::allow(&job.invocation);
+    let targets = Targets::choose(&job, &workload.benchmark, live)?;
+    protect_results(&mut job, &mut workload.benchmark, live);
     let id = job
         .setup
         .run_id()
         .map_or_else(run_id::generate, str::to_owned);
-    let mut components = job.observe.clone();
-    substitute_run_scope(&mut components, job.setup.namespace(), &id)?;
-    job.id = Some(id.clone());
-    let (setup, grants, keep) = (
-        job.setup.clone(),
-        job.access.policy.all_grants(),
-        job.cleanup.keep,
-    );
-    let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
-    let policy = workload
-        .benchmark
-        .access(&job.access.policy, &run_id)
-        .policy;
-    let (mode, declarations) = (workload.benchmark.mode, Rc::clone(&workload.declarations));
+    let planner = Planner::new(&job, &workload.benchmark, &id)?;
+    let is_preview = workload.benchmark.mode == Mode::Preview;
 
-    let exit = driver::execute(vec![(job, workload)], &targets.plugin, live.detached())?.exit;
-    invocation.summaries.discard_results();
-    let declared = Rc::into_inner(declarations).and_then(|cell| cell.into_inner());
-    let Some(declared) = declared.filter(|_| mode == Mode::Preview) else {
+    // A dry run has no samples to evaluate.
+    let job = Job {
+        id: Some(id),
+        target: targets.choice,
+        thresholds: Vec::new(),
+        server: ServerMetrics::Off,
+        ..job
+    };
+    let (exit, record) = driver::execute_dry_run(
+        job,
+        workload,
+        &targets.plugin,
+        live.detached(),
+        BenchmarkMeasurement::take_record,
+    )?;
+    let Some(record) = record.filter(|_| is_preview) else {
         return Ok(DryRun {
             exit,
             plan: None,
@@ -102,75 +97,30 @@ pub(super) fn run(
         });
     };
 
-    let Targets {
-        cluster,
-        cluster_declarations,
-        ..
-    } = targets;
-    let keeps_objects = declared.keeps_objects;
-    let declared = cluster_declarations.unwrap_or(declared);
-    let (mut intents, mut description) = (declared.intents, Vec::new());
-    if let Some(failure) = declared.failure {
-        intents.add_failure(failure);
-    }
-    if let Some(cluster) = &cluster {
-        let existing = check_grants(&intents, policy, &setup, cluster, &invocation.warnings)?;
-        if !keep && !keeps_objects {
-            intents.add_cleanup(|namespace| !existing.contains(namespace));
-        }
-    }
-    for (name, specs) in &declared.loads {
-        if let Some(cluster) = &cluster {
-            discover_kinds(specs, &cluster.server, &setup);
-        }
-        let heading = format!("plan of load {name}:");
-        let (text, load_intents) = load::preview::describe(&heading, specs, 1, cluster.is_some());
-        description.push(text);
-        intents.merge(&load_intents);
-    }
-    if intents.is_empty() && cluster.is_some() {
-        add_grants(&mut intents, &grants);
-    }
-    if declared.has_node_pool {
-        nodepool::add_intents(&mut intents);
-        if removes_eks_tolerations {
-            eks::add_intents(&mut intents);
-        }
-    }
-    if matches!(runners, Some(Placement::Cluster { .. })) && declared.loads.is_empty() {
-        let caveat = "the benchmark declares no load, so the permissions that you pass on to its runners were not checked";
-        intents.add_caveat(caveat.to_owned());
-    }
-    components.extend(declared.components);
-    let mut plan = Plan {
-        cluster,
-        setup,
-        description,
-        intents,
-        components,
+    let keeps_objects = record.keeps_objects;
+    let record = match targets.record_in_cluster {
+        Some(in_cluster) => PluginRecord {
+            keeps_objects,
+            ..in_cluster
+        },
+        None => record,
     };
-    if let Some(Placement::Cluster { namespace, .. }) = &runners {
-        let policy = Policy {
-            run_namespace: plan.setup.namespace().map(str::to_owned),
-            ..Policy::default()
-        };
-        // The preview of the load has reported a generator that fails.
-        let grants: Vec<Grant> = declared
-            .loads
-            .iter()
-            .filter_map(|(_, specs)| service_account_grants(Vec::new(), &policy, specs, true).ok())
-            .flat_map(|(grants, _)| grants)
-            .collect();
-        plan.add_runner_pods(namespace, &grants, accepts_commands || declared.can_abort)?;
-    }
     Ok(DryRun {
         exit,
-        plan: Some(plan),
+        plan: Some(planner.into_plan(record, targets.cluster)?),
         keeps_objects,
     })
 }
 
-/// The empty report of a dry run must not replace the results of a real run, in a file or on a server.
+/// Removes the outputs where the empty report of a dry run would replace the results of a real run, in a file or on a server.
+fn protect_results(job: &mut Job, benchmark: &mut Benchmark, live: &LiveView) {
+    job.outputs
+        .retain(|output| accepts_dry_run(&output.destination, live));
+    benchmark
+        .kperf
+        .take_if(|result| !accepts_dry_run(&result.destination, live));
+}
+
 fn accepts_dry_run(destination: &Destination, live: &LiveView) -> bool {
     if destination.has_content() {
         live.print_message(&format!(
@@ -181,81 +131,7 @@ fn accepts_dry_run(destination: &Destination, live: &LiveView) -> bool {
     !destination.is_remote()
 }
 
-/// Warns about the grants that the plugin's own calls lack. Returns the namespaces of these calls that already exist.
-fn check_grants(
-    intents: &Intents,
-    policy: Policy,
-    setup: &Setup,
-    cluster: &RunTarget,
-    warnings: &WarningPrinter,
-) -> Result<BTreeSet<String>, ExitError> {
-    let (problem, existing) = inspect(cluster, cluster.shutdown.signal(), async |inspector| {
-        grant_preflight::find_missing(inspector, intents, policy, setup).await
-    })?;
-    warnings.warn_all(problem);
-    Ok(existing)
-}
-
-struct Targets {
-    /// The target of the plugin's calls.
-    plugin: RunTarget,
-    /// The cluster that the preview queries.
-    cluster: Option<RunTarget>,
-    /// The declarations for `cluster`, if the plugin has a different target.
-    cluster_declarations: Option<Declarations>,
-}
-
-impl Targets {
-    /// The benchmark may be meant for another cluster than that of the current context. A silent dry run therefore tries
-    /// that context first, and the simulator is the fallback.
-    fn choose(job: &mut Job, benchmark: &Benchmark, live: &LiveView) -> Result<Self, ExitError> {
-        let same = |target: RunTarget| Self {
-            cluster: (!target.in_process_server()).then(|| target.clone()),
-            plugin: target,
-            cluster_declarations: None,
-        };
-        if !matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit) {
-            return job.resolve_target().map(same);
-        }
-        let (mut cluster, mut cluster_declarations) = (None, None);
-        if let Some(mut context) = dry_run_cluster(job)? {
-            let declared = silent_dry_run(job, benchmark, &context, live)?;
-            if declared.has_passed {
-                // The warnings have been printed.
-                context.warnings.clear();
-                return Ok(same(context));
-            }
-            live.print_message("dry run: the benchmark fails in the current context, so it runs against the simulator; use --context to see the failure");
-            (cluster, cluster_declarations) = (Some(context), Some(declared));
-        }
-        job.target = TargetChoice::Sim(Box::default()).with_simulator_addons();
-        Ok(Self {
-            plugin: job.resolve_target()?,
-            cluster,
-            cluster_declarations,
-        })
-    }
-}
-
 /// Resolves the kinds of a load for its preview. A failure recurs when the load is sampled, and is reported then.
 pub(super) fn discover_kinds(specs: &[PreparedPhase], server: &Target, setup: &Setup) {
     kind_discovery::connect(specs, server, setup.defined_kinds(), UnknownKind::Guess).ok();
-}
-
-/// For a plugin that declares nothing, its grants are the best estimate. Wildcards show that they are only an upper bound.
-fn add_grants(intents: &mut Intents, grants: &[Grant]) {
-    // The run's namespaces do not exist yet, so RBAC cannot be checked in them.
-    let grants = grants.iter().filter(|grant| !grant.is_run_scoped());
-    let requests: Vec<_> = grants.flat_map(Grant::requests).collect();
-    let has_wildcard = requests
-        .iter()
-        .any(|request| [request.group, request.resource, request.subresource].contains(&"*"));
-    let mut caveat = "the benchmark does not declare which objects it would change".to_owned();
-    if !has_wildcard && !requests.is_empty() {
-        caveat.push_str(", so only the RBAC permissions for its grants were checked");
-        for request in &requests {
-            intents.add_permission(request);
-        }
-    }
-    intents.add_caveat(caveat);
 }

@@ -1,6 +1,6 @@
 //! The benchmark's part of each stage of a run.
 
-use std::{cell::OnceCell, rc::Rc, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{access::load_objects::LoadObjects, run_preview::Intents};
 use kperf_input::plugins::Plugins;
@@ -17,8 +17,7 @@ use kperf_run::{
 
 use super::{
     Benchmark,
-    change_guard::Declarations,
-    dry_run,
+    dry_run::{self, PluginRecord},
     host::Host,
     kperf_bench_output::CoreCounts,
     plugin_execution::{self, PluginOutcome},
@@ -30,17 +29,11 @@ use crate::load::required_grants;
 pub(super) struct BenchmarkWorkload {
     pub(super) benchmark: Benchmark,
     plugins: Plugins,
-    /// Receives the declarations of a plugin that passes its dry run.
-    pub(super) declarations: Rc<OnceCell<Declarations>>,
 }
 
 impl BenchmarkWorkload {
     pub(super) fn new(benchmark: Benchmark, plugins: Plugins) -> Self {
-        Self {
-            benchmark,
-            plugins,
-            declarations: Rc::default(),
-        }
+        Self { benchmark, plugins }
     }
 }
 
@@ -66,9 +59,9 @@ impl Workload for BenchmarkWorkload {
         print_start(run, &host.shared.benchmark, live);
         Ok(BenchmarkMeasurement {
             host: Arc::new(host),
-            declarations: self.declarations,
             cores: None,
             ended: None,
+            has_passed: false,
         })
     }
 }
@@ -92,11 +85,19 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
 
 pub(super) struct BenchmarkMeasurement {
     host: Arc<Host>,
-    declarations: Rc<OnceCell<Declarations>>,
     /// Only the kperf result reports them.
     cores: Option<CoreCounts>,
     /// How the plugin has ended, and when.
     ended: Option<(PluginOutcome, Duration)>,
+    has_passed: bool,
+}
+
+impl BenchmarkMeasurement {
+    /// Returns `None` unless the plugin has passed its dry run.
+    pub(super) fn take_record(&self) -> Option<PluginRecord> {
+        self.has_passed
+            .then(|| PluginRecord::take(&self.host.shared))
+    }
 }
 
 impl Measurement for BenchmarkMeasurement {
@@ -188,10 +189,8 @@ impl Measurement for BenchmarkMeasurement {
                 exit = exit.combine(Exit::Output);
             }
         }
-        if benchmark.is_dry_run() && outcome.is_pass() {
-            self.declarations
-                .get_or_init(|| host.shared.take_declared());
-        } else if benchmark.is_dry_run() {
+        self.has_passed = outcome.is_pass();
+        if benchmark.is_dry_run() && !self.has_passed {
             // A failed dry run prints only the reason for the failure.
             run.job.summary_on_stderr = true;
         }

@@ -1,21 +1,14 @@
 //! The state that several interfaces of the host use. Each interface keeps handles to only those parts that it needs.
 
-use std::sync::{Arc, atomic::Ordering::Relaxed};
+use std::sync::Arc;
 
 use kperf_cluster::Session;
 use kperf_run::{Observation, Run, output::live_progress::LiveView};
 
 use super::{
-    Benchmark,
-    change_guard::{ChangeGuard, Declarations},
-    checkpoints::RequestLog,
-    measured_work::WorkTracker,
-    plugin_thresholds::PluginThresholds,
-    progress::ProgressDisplay,
-    result_recorder::Recorder,
-    settings::Settings,
-    stalled_waits::StalledWaits,
-    threshold_validation::PlannedBenchmark,
+    Benchmark, change_guard::ChangeGuard, checkpoints::RequestLog, measured_work::WorkTracker,
+    plugin_thresholds::PluginThresholds, progress::ProgressDisplay, result_recorder::Recorder,
+    settings::Settings, stalled_waits::StalledWaits, threshold_validation::PlannedBenchmark,
 };
 
 pub(super) struct Shared {
@@ -72,14 +65,5 @@ impl Shared {
     /// Returns whether the plugin's file has turned the cleanup off.
     pub(super) fn keeps_objects(&self) -> bool {
         self.benchmark.may_keep_objects && self.recorder.keeps_objects()
-    }
-
-    pub(super) fn take_declared(&self) -> Declarations {
-        let mut declared = self.guard.take_declarations();
-        declared.rendered_digest = self.recorder.rendered_digest();
-        declared.keeps_objects = self.keeps_objects();
-        declared.warnings = self.recorder.warnings();
-        declared.can_abort = self.thresholds.can_abort.load(Relaxed);
-        declared
     }
 }

@@ -15,12 +15,10 @@ use kperf_runtime::benchmark::BenchmarkHost;
 use serde_json::Value;
 use tracing::subscriber::NoSubscriber;
 
-use super::discover_kinds;
+use super::{PluginRecord, discover_kinds};
 use crate::{
     benchmark::{
-        Benchmark,
-        change_guard::Declarations,
-        check_thresholds, grant_preflight,
+        Benchmark, check_thresholds, grant_preflight,
         host::Host,
         plugin_execution::{self, PluginOutcome},
         virtual_nodes::eks,
@@ -45,10 +43,12 @@ pub fn writes(
     if !benchmark.plugin.is_trusted() && !allows_foreign_changes(grants) {
         return Ok(Intents::default());
     }
-    let declared = silent_dry_run(job, benchmark, target, live)?;
+    let dry_run = SilentDryRun::run(job, benchmark, target, live)?;
+    let declared = dry_run.record.declared;
     let mut intents = declared.intents;
-    intents.has_unexamined_loads |= !declared.has_passed || !benchmark.plugin.is_trusted();
-    intents.remove_new_objects(|name| name.contains(&declared.run_id));
+    intents.has_unexamined_loads |=
+        dry_run.ending != Ending::Passed || !benchmark.plugin.is_trusted();
+    intents.remove_new_objects(|name| name.contains(&dry_run.run_id));
     for (_, specs) in &declared.loads {
         discover_kinds(specs, &target.server, &job.setup);
         intents.merge(&load::preview::writes(specs, 1, grants));
@@ -70,16 +70,16 @@ pub fn validate_silently(
     check_thresholds(&job, benchmark, &job.thresholds).or_exit(Exit::Usage)?;
     grant_preflight::check(&job, benchmark, live)?;
     let own_target = job.target.clone();
-    let mut dry_run = |choice| {
+    let mut run_in = |choice| {
         job.target = choice;
-        silent_dry_run(&job, benchmark, &job.resolve_target()?, live)
+        SilentDryRun::run(&job, benchmark, &job.resolve_target()?, live)
     };
-    let mut declared = dry_run(TargetChoice::Sim(Box::default()).with_simulator_addons())?;
+    let mut dry_run = run_in(TargetChoice::Sim(Box::default()).with_simulator_addons())?;
     // A template may be valid only for the run's own target, for example with its number of nodes.
-    if declared.config_error.is_some() && benchmark.mode == Mode::Execute {
-        declared = dry_run(own_target).unwrap_or(declared);
+    if matches!(dry_run.ending, Ending::InvalidConfig(_)) && benchmark.mode == Mode::Execute {
+        dry_run = run_in(own_target).unwrap_or(dry_run);
     }
-    if let Some(error) = declared.config_error {
+    if let Ending::InvalidConfig(error) = &dry_run.ending {
         bail_usage!("{error}");
     }
     for warning in benchmark.profile_warnings.lock().iter() {
@@ -87,16 +87,13 @@ pub fn validate_silently(
     }
     // A run or its preview prints these warnings itself, for its own target.
     if benchmark.mode == Mode::Validate {
-        declared.warnings.into_iter().for_each(&mut *warn);
+        dry_run.warnings.into_iter().for_each(&mut *warn);
     }
+    let declared = dry_run.record.declared;
     // The benchmark may need objects that only the real target has. It need not support dry runs.
-    if !declared.has_passed && !declared.has_ended_at_write {
-        for caveat in declared
-            .intents
-            .caveats()
-            .into_iter()
-            .chain(declared.failure)
-        {
+    if !matches!(dry_run.ending, Ending::Passed | Ending::DeniedWrite(_)) {
+        let caveats = declared.intents.caveats().into_iter();
+        for caveat in caveats.chain(dry_run.ending.failure()) {
             warn(format!("on the simulator, {caveat}"));
         }
     }
@@ -105,18 +102,112 @@ pub fn validate_silently(
         .iter()
         .map(|(_, phases)| planned_seconds(phases))
         .fold(0.0, f64::max);
-    Ok((seconds, declared.rendered_digest))
+    Ok((seconds, dry_run.rendered_digest))
 }
 
-/// Runs a silent dry run in a separate plugin instance, with its own run ID and no outputs.
-pub(super) fn silent_dry_run(
-    job: &Job,
-    benchmark: &Benchmark,
-    target: &RunTarget,
-    live: &LiveView,
-) -> Result<Declarations, ExitError> {
+/// How the plugin of a silent dry run has ended.
+#[derive(PartialEq, Eq)]
+pub(super) enum Ending {
+    Passed,
+    /// The plugin has returned a failed verdict, or the run was stopped.
+    NotPassed,
+    InvalidConfig(String),
+    /// The plugin has attempted a write, and has returned its denial as an error.
+    DeniedWrite(String),
+    Error(String),
+    TimedOut,
+}
+
+impl Ending {
+    fn new(outcome: &PluginOutcome, record: &PluginRecord, benchmark: &Benchmark) -> Self {
+        let PluginOutcome::Failed(error) = outcome else {
+            return if outcome.is_pass() {
+                Self::Passed
+            } else {
+                Self::NotPassed
+            };
+        };
+        let is_denial = error.details().plugin_code.as_deref() == Some("denied");
+        if outcome.is_invalid_config() {
+            Self::InvalidConfig(plugin_execution::describe_error(error, benchmark))
+        } else if is_denial && record.declared.has_attempted_write {
+            Self::DeniedWrite(error.to_string())
+        } else {
+            Self::Error(error.to_string())
+        }
+    }
+
+    /// Returns why the plugin could not declare everything. The run itself reports an invalid configuration.
+    pub(super) fn failure(&self) -> Option<String> {
+        let reason = match self {
+            Self::Passed | Self::NotPassed | Self::InvalidConfig(_) => return None,
+            Self::DeniedWrite(error) | Self::Error(error) => error.clone(),
+            Self::TimedOut => format!(
+                "the benchmark timed out after {} s",
+                SILENT_DRY_RUN_TIMEOUT.as_secs()
+            ),
+        };
+        Some(format!("the preview is incomplete: {reason}"))
+    }
+}
+
+pub(super) struct SilentDryRun {
+    pub(super) record: PluginRecord,
+    pub(super) ending: Ending,
+    run_id: String,
+    /// The warnings among the findings.
+    warnings: Vec<String>,
+    rendered_digest: Option<Value>,
+}
+
+impl SilentDryRun {
+    /// Runs a separate plugin instance, with its own run ID and no outputs.
+    pub(super) fn run(
+        job: &Job,
+        benchmark: &Benchmark,
+        target: &RunTarget,
+        live: &LiveView,
+    ) -> Result<Self, ExitError> {
+        let mut target = target.clone();
+        target.warnings.clear();
+        let run = Run::start(silent_job(job), target, live)?;
+        let plugins = Plugins::new(&run.job.invocation.plugins)
+            .or_exit(Exit::Failure)?
+            .sending_load(!benchmark.is_dry_run());
+        let (runtime, stop) = (run.runtime()?, &run.job.stop);
+        let host = Arc::new(Host::new(&run, silent_benchmark(benchmark), plugins, live)?);
+        let plugin_run = benchmark.plugin.run_benchmark(
+            plugin_execution::run_context(&run, &host.shared.benchmark),
+            &benchmark.config,
+            Arc::clone(&host) as Arc<dyn BenchmarkHost>,
+        );
+        let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
+            runtime.block_on(async {
+            tokio::select! {
+                result = plugin_run => Some(result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned)),
+                () = stop.stopped() => Some(PluginOutcome::Interrupted),
+                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => None,
+            }
+        })
+        });
+        let record = PluginRecord::take(&host.shared);
+        let ending = outcome.map_or(Ending::TimedOut, |outcome| {
+            Ending::new(&outcome, &record, benchmark)
+        });
+        Ok(Self {
+            record,
+            ending,
+            run_id: run.id.clone(),
+            warnings: host.shared.recorder.warnings(),
+            rendered_digest: host.shared.recorder.rendered_digest(),
+        })
+    }
+}
+
+/// Copies the settings that the plugin can see.
+fn silent_job(job: &Job) -> Job {
     let (access, load) = (job.access.clone(), job.load.clone());
-    let job = Job {
+    Job {
         labels: job.labels.clone(),
         setup: job.setup.clone(),
         ..Job::new(
@@ -126,9 +217,12 @@ pub(super) fn silent_dry_run(
             load,
             job.seed,
         )
-    };
+    }
+}
+
+fn silent_benchmark(benchmark: &Benchmark) -> Benchmark {
     let (plugin, config) = (Arc::clone(&benchmark.plugin), benchmark.config.clone());
-    let dry_run_benchmark = Benchmark {
+    Benchmark {
         mode: if benchmark.is_dry_run() {
             benchmark.mode
         } else {
@@ -143,51 +237,5 @@ pub(super) fn silent_dry_run(
         warnings_without_load: benchmark.warnings_without_load.clone(),
         profile_warnings: Arc::clone(&benchmark.profile_warnings),
         ..Benchmark::new(plugin, config, &benchmark.files)
-    };
-    let mut target = target.clone();
-    target.warnings.clear();
-    let run = Run::start(job, target, live)?;
-    let plugins = Plugins::new(&run.job.invocation.plugins)
-        .or_exit(Exit::Failure)?
-        .sending_load(!benchmark.is_dry_run());
-    let (runtime, stop) = (run.runtime()?, &run.job.stop);
-    let host = Arc::new(Host::new(&run, dry_run_benchmark, plugins, live)?);
-    let plugin_run = benchmark.plugin.run_benchmark(
-        plugin_execution::run_context(&run, &host.shared.benchmark),
-        &benchmark.config,
-        Arc::clone(&host) as Arc<dyn BenchmarkHost>,
-    );
-    let outcome = tracing::subscriber::with_default(NoSubscriber::new(), || {
-        runtime.block_on(async {
-            tokio::select! {
-                result = plugin_run => Some(result.map_or_else(PluginOutcome::Failed, PluginOutcome::Returned)),
-                () = stop.stopped() => Some(PluginOutcome::Interrupted),
-                () = tokio::time::sleep(SILENT_DRY_RUN_TIMEOUT) => None,
-            }
-        })
-    });
-    let reason = match &outcome {
-        // The run itself reports an invalid configuration.
-        Some(failed @ PluginOutcome::Failed(error)) if !failed.is_invalid_config() => {
-            Some(error.to_string())
-        }
-        Some(_) => None,
-        None => Some(format!(
-            "the benchmark timed out after {} s",
-            SILENT_DRY_RUN_TIMEOUT.as_secs()
-        )),
-    };
-    let outcome = outcome.unwrap_or(PluginOutcome::Interrupted);
-    let mut declared = host.shared.take_declared();
-    declared.has_passed = outcome.is_pass();
-    if let PluginOutcome::Failed(error) = &outcome {
-        let is_denial = error.details().plugin_code.as_deref() == Some("denied");
-        declared.has_ended_at_write = is_denial && declared.has_attempted_write;
     }
-    if let (PluginOutcome::Failed(error), true) = (&outcome, outcome.is_invalid_config()) {
-        declared.config_error = Some(plugin_execution::describe_error(error, benchmark));
-    }
-    declared.failure = reason.map(|reason| format!("the preview is incomplete: {reason}"));
-    declared.run_id.clone_from(&run.id);
-    Ok(declared)
 }
