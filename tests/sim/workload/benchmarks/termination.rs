@@ -13,12 +13,16 @@ use nix::pty::openpty;
 
 /// Creates 400 ConfigMaps in two seconds, and deletes them in two more.
 fn command(kperf: &Kperf, sim: &SimServer) -> Command {
+    command_with_objects(kperf, sim, 400)
+}
+
+fn command_with_objects(kperf: &Kperf, sim: &SimServer, objects: u32) -> Command {
     kperf.command(&[
         "run",
         "--plugin",
         watch_propagation().to_str().unwrap(),
         "--set",
-        "objects=400",
+        &format!("objects={objects}"),
         "--set",
         "ratePerSecond=200",
         "--set",
@@ -169,8 +173,9 @@ fn sighup_saves_report_and_cleans_up() {
         ("pipe.json", OwnedFd::from(pipe), OwnedFd::from(into_pipe)),
         ("terminal.json", terminal.master, terminal.slave),
     ] {
+        // Enough objects for 90 s, so that the run cannot finish before the signal on a busy machine.
+        let run = command_with_objects(&kperf, &sim, 20_000);
         // The tests may run under `nohup`, in which case the run would ignore SIGHUP.
-        let run = command(&kperf, &sim);
         let mut command = Command::new("env");
         command
             .arg("--default-signal=HUP")
@@ -183,9 +188,8 @@ fn sighup_saves_report_and_cleans_up() {
                 None => command.env_remove(key),
             };
         }
-        // Enough objects for 90 s, so that the run cannot finish before the signal on a busy machine.
+
         command
-            .args(["--set", "objects=20000"])
             .args(["--output", &format!("json={report}")])
             .stdout(writer.try_clone().unwrap())
             .stderr(writer);
