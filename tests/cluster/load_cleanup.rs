@@ -229,7 +229,7 @@ fn cleanup_without_controllers_removes_protected_volumes_and_bound_pods() {
     });
     cli.kperf.write("p.yaml", &profile.to_string());
     for command in ["run p.yaml", "run p.yaml --namespace default"] {
-        cli.run_json(&format!("{command} --cleanup-timeout 60s"));
+        let _ = cli.run_json(&format!("{command} --cleanup-timeout 60s"));
         for resource in ["persistentvolumes", "persistentvolumeclaims", "pods"] {
             let list = client.get(&format!("/api/v1/{resource}")).unwrap().json();
             assert_eq!(list["items"], json!([]), "{command}");

@@ -116,6 +116,9 @@ pub(super) fn clean_up(active: &mut ActiveRun<impl Measurement>, live: &LiveView
         )),
         ..measurement.load_objects(run)
     };
+    // The findings of the runners name the objects.
+    outcome.has_leftovers |=
+        loads.is_deletion_requested && run.ledger.upserts().has_runner_leftovers;
     if run.ledger.snapshot().has_missing_reports()
         && let (Ok(session), Ok(runtime)) = (run.session(), run.runtime())
     {

@@ -32,6 +32,8 @@ pub struct Upserts {
     /// The results by the name of the object.
     pub(crate) targets: BTreeMap<UpsertTarget, BTreeMap<String, UpsertResult>>,
     name_count: usize,
+    /// Whether a runner has reported objects that it could not label.
+    pub has_runner_leftovers: bool,
 }
 
 impl Upserts {

@@ -66,6 +66,7 @@ fn merge(
             result.plan.name
         ));
     }
+    run.ledger.upserts().has_runner_leftovers |= result.has_leftovers;
     run.classes.import(result.classes.export());
     let missing = result.describe_missing();
     let (mut report, thresholds) = result.into_report()?.into_parts();

@@ -62,6 +62,8 @@ pub struct GroupResult {
     pub report: Option<EvaluatedReport>,
     /// Whether `report` names all collections in which its runners may have created objects.
     names_all_collections: bool,
+    /// Whether a runner has created objects that no cleanup can find.
+    pub has_leftovers: bool,
     /// Ordered by runner index.
     pub runners: Vec<RunnerStatus>,
     /// A warning about clock skew between the runners. The report contains it too.
@@ -239,8 +241,9 @@ impl ReportCollector {
         let clock_skew_warning = describe_clock_skew(&self.clock_offsets);
         let mut input_warnings = InputWarnings::default();
         input_warnings.extend(&plan.input_warnings);
-        let mut names_all_collections = false;
+        let (mut names_all_collections, mut has_leftovers) = (false, false);
         let report = self.merger.finish().map(|merged| {
+            has_leftovers = merged.conclusion_inputs.has_leftovers;
             let mut report = merged.evaluate(&thresholds, DEFAULT_MAX_RUNNERS);
             input_warnings.add_to(&mut report.report);
             report.report.findings.extend(
@@ -263,6 +266,7 @@ impl ReportCollector {
             start,
             report,
             names_all_collections,
+            has_leftovers,
             runners: self.runners,
             clock_skew_warning,
             classes: self.classes,

@@ -45,9 +45,9 @@ pub async fn label_upserts(
     ledger: &SharedLedger,
     timeout: Duration,
 ) -> Vec<String> {
-    let upserts = std::mem::take(&mut *ledger.upserts());
+    let targets = std::mem::take(&mut ledger.upserts().targets);
     let (mut deadline, mut errors) = (Instant::now() + timeout, Vec::new());
-    for (target, names) in upserts.targets {
+    for (target, names) in targets {
         let Collection {
             resource,
             namespace,

@@ -180,6 +180,8 @@ impl GroupLoad {
                 format!("{}: {reason}", line.name)
             })
             .collect();
+        let ledger = self.session.gate().ledger();
+        ledger.upserts().has_runner_leftovers |= group_outcome.has_leftovers;
         let has_all_reports = group_outcome.has_all_reports();
         let report = group_outcome.into_report()?;
         let mut merged = report.report;
