@@ -1,5 +1,13 @@
 //! The subset of the OCI distribution protocol that plugins need: pulling and pushing manifests and blobs.
 //! <https://github.com/opencontainers/distribution-spec/blob/main/spec.md>
+//!
+//! The crates `oci-client` 0.18 and `oci-wasm` 0.6 would break guarantees of the security policy, and lengthen the first build:
+//!
+//! - `oci-client` sends the user's credentials to the token server that the registry names, even over plain HTTP. It also
+//!   reads manifests and token responses without a size limit. Its HTTP client is private, so a caller cannot add either check.
+//! - `oci-client` cannot exchange the identity tokens that `docker login` stores for some registries.
+//! - `oci-wasm` adds 50 crates to the build, including reqwest, aws-lc, and second versions of wasmparser and wit-component.
+//!   `oci-client` alone can use ring, and adds 34 crates.
 
 mod authentication;
 mod transport;
