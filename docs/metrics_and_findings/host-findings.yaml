@@ -176,6 +176,10 @@
     - code: observe/limited-source
       severity: [info]
       meaning: "The values come from `metrics.k8s.io`, with the stated resolution, or from one replica behind the metrics API of EKS."
+    - code: observe/machine-cpu
+      severity: [warning]
+      meaning: "The run started a control plane or a program on this machine, and the machine's CPU was saturated for at least 10% of the measured period. Linux only."
+      fix: "Lower the load, stop other programs, or use a machine with more cores."
     - code: observe/leader-change
       severity: [info]
       meaning: "More than one instance was the leader during the run."

@@ -7,6 +7,7 @@
 //! | [`observe`] | the CPU, memory and Prometheus metrics of components |
 //! | [`session`] | the writes of one run: single operations, rate-limited bulk operations, cleanup by run label |
 //! | [`object_tracking`] | watches that track objects through milestones |
+//! | [`garbage_collector`] | deletes the dependents of deleted objects, for a control plane without kube-controller-manager |
 //! | [`pod_admission`] | whether a namespace would admit the pods of a workload |
 //! | [`pod_problems`] | why a pod does not start, and whether that can resolve itself |
 //! | [`server_metrics`] | scraping of the API server's `/metrics` |
@@ -23,6 +24,7 @@ use kperf_toolchain as _;
 
 pub mod access;
 pub mod api;
+pub mod garbage_collector;
 pub mod object_tracking;
 pub mod observe;
 pub mod pod_admission;

@@ -1,4 +1,4 @@
-//! Polls the instances of a component: pods through their kubelets, and Prometheus endpoints.
+//! Polls the instances of a component: pods through their kubelets, Prometheus endpoints, and processes on this machine.
 //!
 //! A poller returns the increases of counters, so its caller needs no knowledge of resets, restarts or clock offsets.
 
@@ -6,9 +6,11 @@ mod endpoint_client;
 mod endpoint_poller;
 mod endpoint_scrape;
 mod kubelet_poller;
+mod local_process;
 mod pod;
 mod pod_cache;
 mod process_history;
+mod process_poller;
 mod replicas;
 mod round;
 mod sample_clock;
@@ -17,9 +19,11 @@ mod spec;
 pub use endpoint_client::EndpointClient;
 pub use endpoint_poller::EndpointPoller;
 pub use kubelet_poller::KubeletPoller;
+pub use local_process::{LocalProcess, ProcessKind};
+pub use process_poller::ProcessPoller;
 pub use replicas::Replica;
 pub use round::{Instance, InstanceEvent, Quantity, Reading, Round, SampleTimes, Value};
 pub use spec::{
-    Address, ComponentSpec, EndpointSpec, MetricSelector, ObjectName, PodAccess, PodSelector,
-    Source, Verification,
+    Address, ComponentSpec, EndpointSpec, MetricSelector, MutualTls, ObjectName, PodAccess,
+    PodSelector, Source, Verification,
 };

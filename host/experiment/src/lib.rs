@@ -11,6 +11,7 @@
 mod commands;
 mod conditions;
 mod consent;
+mod control_planes;
 mod differences;
 mod empty_columns;
 mod execution;

@@ -14,6 +14,7 @@ use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_report::{Answer, Document, Finding, Labels, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
     compare::{Stopping, Tolerance, VARIABLE_PREFIX, VERSION_KEY, chosen_settings},
+    local_processes,
     names::code,
     report_builder::{self, ExtraResults, RunMetadata},
     run_warnings::RunWarnings,
@@ -34,6 +35,7 @@ use run_result::{
 
 use super::{
     conditions::{self, Hardware},
+    control_planes::ControlPlanes,
     empty_columns::MetricNames,
     journal::{Factor, Header, Progress, RunEnd, TableOptions},
     journal_compatibility::respell_baseline,
@@ -193,6 +195,7 @@ struct Reader {
     warnings: RunWarnings,
     versions: BTreeMap<String, Vec<String>>,
     hardware: Hardware,
+    control_planes: ControlPlanes,
     servers: BTreeSet<String>,
     descriptions: BTreeSet<String>,
     /// The entries of any run's environment that qualify all results.
@@ -307,7 +310,11 @@ impl Reader {
             self.record_versions(report);
             self.hardware.add(report);
             self.metric_names.add(report);
-            self.servers.insert(report.server.clone());
+            self.control_planes.add(&levels, report);
+            settings.extend(local_processes::control_plane_settings(report));
+            if !local_processes::has_control_plane(report) {
+                self.servers.insert(report.server.clone());
+            }
             self.descriptions.insert(report.description.clone());
             if report.is_simulated() {
                 self.caveats.insert(SIMULATOR_KEY.into(), true.to_string());
@@ -345,6 +352,8 @@ impl Reader {
         let mut versions = vec![("kperf-host".to_owned(), report.host_version.clone())];
         let server = report.environment.get(VERSION_KEY);
         versions.extend(server.map(|version| ("server".to_owned(), version.clone())));
+        let components = local_processes::versions(report);
+        versions.extend(components.map(|(name, version)| (name.to_owned(), version.to_owned())));
         for plugin in report
             .plugins
             .iter()
@@ -460,6 +469,7 @@ impl Reader {
         }
         labels.extend(self.hardware.into_labels());
         labels.extend(conditions::named_levels(&table, &self.settings));
+        table.notes.extend(self.control_planes.notes(&self.by));
         if !self.is_interleaved {
             let note = "Unless the runs were interleaved, the changes include any drift.";
             table.notes.push(note.to_owned());
@@ -468,13 +478,17 @@ impl Reader {
             [common] if !common.is_empty() => Some(common),
             _ => table.provenance.file_name.as_ref(),
         };
+        let target = self
+            .control_planes
+            .target()
+            .map(|target| ("target".to_owned(), target.to_owned()));
         let start = SystemTime::now();
         let metadata = RunMetadata {
             run_id: run_id::new(start, run_id::random_seed()),
             description: description.map_or("Experiment", String::as_str).to_owned(),
             labels: Vec::new(),
             server: kperf_text::one_line(&Vec::from_iter(self.servers).join(", "), 200),
-            environment: Vec::from_iter(self.caveats),
+            environment: self.caveats.into_iter().chain(target).collect(),
             plugins: Vec::new(),
             start,
         };

@@ -12,6 +12,7 @@ mod accumulator;
 mod findings;
 mod gaps;
 mod instance_record;
+mod machine_cpu;
 mod observer;
 mod pprof;
 mod profiles;
@@ -21,6 +22,7 @@ mod report_metrics;
 mod tests;
 
 pub use self::{
+    machine_cpu::MachineCpu,
     observer::{Observer, Period},
     profiles::Profiles,
     report_metrics::{Observed, Work},

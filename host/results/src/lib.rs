@@ -14,6 +14,7 @@
 //! | [`response_counts`] | counts the responses whose duration the client and the server measure |
 //! | [`traffic_summary`] | ranks the users, user agents and request types of recorded traffic |
 //! | [`component_metrics`] | identifies the metrics of observed components |
+//! | [`local_processes`] | stores and reads the versions and flags of a local control plane |
 //! | [`lower_bound`] | reads the label of a metric that is only a bound |
 //! | [`estimate`] | bounds a measured value, and evaluates it |
 //! | [`stored_report`] | loads a stored report, and migrates it to the current revision |
@@ -39,6 +40,7 @@ pub mod histogram;
 pub mod interval_buffer;
 pub mod interval_state;
 mod iteration_counters;
+pub mod local_processes;
 pub mod lower_bound;
 pub mod merge;
 pub mod names;

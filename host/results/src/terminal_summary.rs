@@ -37,7 +37,7 @@ pub use self::{
     server_metrics::format_shares,
     traffic::render_traffic,
 };
-use crate::names::code;
+use crate::{local_processes, names::code};
 
 /// Describes the target of any measurements of a simulated server.
 pub const SIMULATOR_NOTICE: &str = "simulator (not representative of a real cluster)";
@@ -131,6 +131,7 @@ fn target_field(report: &Report, verbose: bool) -> Option<Field> {
     let target = match report.server.as_str() {
         server if report.is_simulated() && verbose => format!("{SIMULATOR_NOTICE} {server}"),
         _ if report.is_simulated() => SIMULATOR_NOTICE.to_owned(),
+        _ if local_processes::has_control_plane(report) => description.to_owned(),
         server if description.contains(server) => description.to_owned(),
         server if description.is_empty() => server.to_owned(),
         server => format!("{server} ({description})"),

@@ -6,6 +6,8 @@ use serde_json::Value;
 
 use super::Cluster;
 
+const ACCEPT_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
+
 impl Cluster {
     /// Passes the current object and each later version to `on_change`, until the server ends the watch. `collection` is
     /// the URL path of the object's list.
@@ -21,12 +23,30 @@ impl Cluster {
         self.watch(&uri, &|event| on_change(&event["object"])).await
     }
 
+    /// Like [`Self::watch`], with only the metadata of each object.
+    pub(crate) async fn watch_metadata(
+        &self,
+        uri: &str,
+        on_event: &(dyn Fn(&Value) + Sync),
+    ) -> Result<(), kube::Error> {
+        let request = http::Request::get(uri).header(http::header::ACCEPT, ACCEPT_METADATA);
+        self.read_events(request, on_event).await
+    }
+
     pub(crate) async fn watch(
         &self,
         uri: &str,
         on_event: &(dyn Fn(&Value) + Sync),
     ) -> Result<(), kube::Error> {
-        let request = http::Request::get(uri)
+        self.read_events(http::Request::get(uri), on_event).await
+    }
+
+    async fn read_events(
+        &self,
+        request: http::request::Builder,
+        on_event: &(dyn Fn(&Value) + Sync),
+    ) -> Result<(), kube::Error> {
+        let request = request
             .body(Body::empty())
             .map_err(kube::Error::HttpError)?;
         let response = self.client().send(request).await?;

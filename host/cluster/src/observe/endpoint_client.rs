@@ -16,6 +16,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use data_encoding::BASE64;
 use http::{HeaderValue, Request, header, request::Builder};
 use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::http1::SendRequest;
@@ -83,7 +84,11 @@ impl EndpointClient {
             tls: spec.tls.as_ref().map(|tls| connector(&spec.address, tls)),
             replicas: Arc::default(),
             skips_pods: Arc::new(
-                matches!(spec.address, Address::Host(_) | Address::ApiServer).into(),
+                matches!(
+                    spec.address,
+                    Address::Host(_) | Address::Process(_) | Address::ApiServer
+                )
+                .into(),
             ),
             routes: Arc::default(),
             token: Arc::default(),
@@ -142,7 +147,7 @@ impl EndpointClient {
                 }
                 self.cluster.open(path, request).await?
             }
-            (Address::Host(_), _) | (_, PodAccess::PortForward) => {
+            (Address::Host(_) | Address::Process(_), _) | (_, PodAccess::PortForward) => {
                 let response = self.send_directly(replica, path, request()).await?;
                 self.check(path, response).await?
             }
@@ -165,6 +170,7 @@ impl EndpointClient {
         }
         let (host, probes) = match &self.spec.address {
             Address::Host(authority) => (authority.to_string(), LOAD_BALANCER_PROBES),
+            Address::Process(Some(authority)) => (authority.to_string(), 0),
             _ => (format!("localhost:{}", replica.port), 0),
         };
         let request = request.header(header::HOST, &host);
@@ -178,7 +184,7 @@ impl EndpointClient {
         {
             return Ok(response);
         }
-        if let Address::Host(_) = self.spec.address {
+        if self.spec.address.authority().is_some() {
             let scheme = if self.tls.is_some() { "https" } else { "http" };
             let url = format!("{scheme}://{host}").parse().map_err(failed)?;
             let stream = Dialer::from_env(CONNECT_TIMEOUT).call(url).await;
@@ -282,17 +288,34 @@ fn connector(
     verification: &Verification,
 ) -> Result<(TlsConnector, ServerName<'static>), String> {
     let mut name = match address {
-        Address::Host(authority) => strip_brackets(authority.host()).to_owned(),
+        Address::Host(authority) | Address::Process(Some(authority)) => {
+            strip_brackets(authority.host()).to_owned()
+        }
         Address::Service { name, .. } => format!("{}.{}.svc", name.name, name.namespace),
-        Address::Pod { .. } | Address::Pods { .. } | Address::ApiServer => "localhost".to_owned(),
+        Address::Pod { .. }
+        | Address::Pods { .. }
+        | Address::Process(None)
+        | Address::ApiServer => "localhost".to_owned(),
     };
     let mut config = kube::Config::new(http::Uri::default());
-    if let Verification::Verify { ca, server_name } = verification {
-        let certificates = ca.as_deref().map(CertificateDer::pem_slice_iter);
-        config.root_cert = certificates.map(|all| all.flatten().map(|der| der.to_vec()).collect());
-        name = server_name.clone().unwrap_or(name);
-    } else {
-        (config.accept_invalid_certs, config.root_cert) = (true, Some(Vec::new()));
+    let parse_ca = |pem: &[u8]| {
+        let certificates = CertificateDer::pem_slice_iter(pem).flatten();
+        Vec::from_iter(certificates.map(|der| der.to_vec()))
+    };
+    match verification {
+        Verification::Verify { ca, server_name } => {
+            config.root_cert = ca.as_deref().map(parse_ca);
+            name = server_name.clone().unwrap_or(name);
+        }
+        Verification::Mutual(pem) => {
+            config.root_cert = Some(parse_ca(pem.ca.as_bytes()));
+            config.auth_info.client_certificate_data =
+                Some(BASE64.encode(pem.certificate.as_bytes()));
+            config.auth_info.client_key_data = Some(BASE64.encode(pem.key.as_bytes()).into());
+        }
+        Verification::Skip => {
+            (config.accept_invalid_certs, config.root_cert) = (true, Some(Vec::new()))
+        }
     }
     let name = ServerName::try_from(name).map_err(|error| format!("`tls.serverName`: {error}"))?;
     Ok((Arc::new(tls::client_config(&config)?).into(), name))

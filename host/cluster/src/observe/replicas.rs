@@ -5,6 +5,9 @@ use serde_json::Value;
 use super::{Address, ObjectName, pod::Pod, pod_cache::PodCache};
 use crate::api::{Cluster, Scope, core_object_path, json_accessors::array_items};
 
+/// The name of the only instance of a local process. Its ID and its port differ in every run.
+pub(super) const LOCAL_INSTANCE: &str = "local";
+
 #[derive(Clone, Debug)]
 pub struct Replica {
     pub name: String,
@@ -20,6 +23,7 @@ impl Replica {
     pub(super) fn from_address(address: &Address) -> Option<Self> {
         let (namespace, name, port) = match address {
             Address::Host(authority) => ("", authority.as_str(), &None),
+            Address::Process(_) => ("", LOCAL_INSTANCE, &None),
             Address::ApiServer => ("", "metrics-api", &None),
             Address::Service { name, port } | Address::Pod { name, port } => {
                 (&*name.namespace, &*name.name, port)
@@ -55,7 +59,9 @@ pub(super) struct Replicas {
 impl Replicas {
     pub(super) async fn resolve(cluster: &Cluster, address: &Address) -> Result<Self, String> {
         let (scope, port) = match address {
-            Address::Host(_) | Address::ApiServer => return Err("a URL has no pods".to_owned()),
+            Address::Host(_) | Address::Process(_) | Address::ApiServer => {
+                return Err("a URL has no pods".to_owned());
+            }
             Address::Service { name, port } => read_service(cluster, name, port.as_deref()).await?,
             Address::Pod { name, port } => (
                 Scope::namespace(&name.namespace).fields(format!("metadata.name={}", name.name)),

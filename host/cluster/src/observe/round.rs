@@ -20,6 +20,8 @@ pub struct Instance {
     pub cpu_limit: Option<f64>,
     /// In bytes.
     pub memory_limit: Option<f64>,
+    /// The exact peak since the previous round, in bytes, if the source tracks it.
+    pub peak_memory: Option<f64>,
     /// `None` without leader election.
     pub is_leader: Option<bool>,
     /// The age of the process, in seconds.
@@ -99,6 +101,7 @@ impl Instance {
             reading,
             cpu_limit: None,
             memory_limit: None,
+            peak_memory: None,
             is_leader: None,
             age: None,
             metrics_api_window: None,

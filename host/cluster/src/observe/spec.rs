@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use super::Quantity;
+use super::{LocalProcess, Quantity};
 
 /// One source of a component's values. A component with both `pods` and a port has two specs with the same name.
 #[derive(Clone, Debug)]
@@ -19,6 +19,7 @@ pub struct ComponentSpec {
 pub enum Source {
     Kubelets(PodSelector),
     Endpoint(Box<EndpointSpec>),
+    Process(LocalProcess),
 }
 
 #[derive(Clone, Debug)]
@@ -43,6 +44,17 @@ pub struct EndpointSpec {
     pub pprof: Vec<String>,
 }
 
+impl EndpointSpec {
+    /// Adds the selectors that the endpoint does not have yet.
+    pub fn select(&mut self, selectors: impl IntoIterator<Item = MetricSelector>) {
+        for selector in selectors {
+            if !self.metrics.contains(&selector) {
+                self.metrics.push(selector);
+            }
+        }
+    }
+}
+
 /// A port is a number or a name.
 #[derive(Clone, Debug)]
 pub enum Address {
@@ -58,8 +70,21 @@ pub enum Address {
     },
     /// The kubelets report the CPU, memory and restarts of these pods.
     Pods { pods: PodSelector, port: String },
+    /// The port of a [`LocalProcess`], which is unknown until the run starts.
+    Process(Option<http::uri::Authority>),
     /// An aggregated API, which the API server serves at the endpoint's path.
     ApiServer,
+}
+
+impl Address {
+    /// The host and port, if the endpoint is dialled directly.
+    pub fn authority(&self) -> Option<&http::uri::Authority> {
+        match self {
+            Self::Host(authority) => Some(authority),
+            Self::Process(authority) => authority.as_ref(),
+            _ => None,
+        }
+    }
 }
 
 /// How requests may reach a pod.
@@ -87,7 +112,22 @@ pub enum Verification {
         ca: Option<Vec<u8>>,
         server_name: Option<String>,
     },
+    Mutual(MutualTls),
     Skip,
+}
+
+/// The CA of an endpoint that requires a client certificate, and that certificate. All fields are PEM.
+#[derive(Clone)]
+pub struct MutualTls {
+    pub ca: String,
+    pub certificate: String,
+    pub key: String,
+}
+
+impl fmt::Debug for MutualTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MutualTls").finish_non_exhaustive()
+    }
 }
 
 /// Selects the series of a Prometheus metric that have these labels. Their values are summed, except for quantiles.
@@ -122,9 +162,35 @@ const REPORTED_BY_EVERY_REPLICA: [&str; 2] = [
 ];
 
 impl ComponentSpec {
+    pub fn process(&self) -> Option<&LocalProcess> {
+        match &self.source {
+            Source::Process(process) => Some(process),
+            _ => None,
+        }
+    }
+
+    /// Whether the source is the endpoint of a local process.
+    pub fn is_local_endpoint(&self) -> bool {
+        matches!(&self.source, Source::Endpoint(endpoint) if matches!(endpoint.address, Address::Process(_)))
+    }
+
+    /// Returns the source if it is the endpoint of the local process with this name.
+    pub fn local_endpoint_mut(&mut self, name: &str) -> Option<&mut EndpointSpec> {
+        let is_selected = self.is_local_endpoint() && self.name == name;
+        match &mut self.source {
+            Source::Endpoint(endpoint) if is_selected => Some(endpoint),
+            _ => None,
+        }
+    }
+
+    /// A scrape costs a process CPU time, so a local endpoint is scraped only for the metrics that the user has named.
+    pub fn is_polled(&self) -> bool {
+        !(self.is_local_endpoint() && self.metrics().is_empty())
+    }
+
     pub fn metrics(&self) -> &[MetricSelector] {
         match &self.source {
-            Source::Kubelets(_) => &[],
+            Source::Kubelets(_) | Source::Process(_) => &[],
             Source::Endpoint(endpoint) => &endpoint.metrics,
         }
     }
@@ -146,6 +212,6 @@ impl ComponentSpec {
 
     /// Whether this source provides the component's CPU, memory and restarts.
     pub fn has_usage(&self) -> bool {
-        !matches!(&self.source, Source::Endpoint(endpoint) if matches!(endpoint.address, Address::Pods { .. }))
+        !matches!(&self.source, Source::Endpoint(endpoint) if matches!(endpoint.address, Address::Pods { .. } | Address::Process(_)))
     }
 }

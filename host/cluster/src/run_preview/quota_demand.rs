@@ -76,6 +76,24 @@ impl QuotaDemand {
     }
 }
 
+impl Intents {
+    /// The API version and the kind of the counted objects, including the pods that controllers create for them.
+    pub fn counted_kinds(&self) -> impl Iterator<Item = (&str, &str)> {
+        let amounts = self.quota_demand.0.values().flatten();
+        amounts.filter_map(|(subject, amount)| match subject {
+            Subject::Objects { api_version, kind } if *amount > 0.0 => {
+                Some((&**api_version, &**kind))
+            }
+            _ => None,
+        })
+    }
+
+    pub fn creates_nodes(&self) -> bool {
+        let mut intents = self.groups.keys();
+        intents.any(|intent| intent.creates_object() && matches!(&*intent.kind, "Node" | "nodes"))
+    }
+}
+
 /// The amount that a quota counts for one pod, as Kubernetes' `PodRequests` and `PodLimits` compute it.
 fn pod_demand(spec: &Value, section: &str, name: &str) -> f64 {
     // A request defaults to the limit.

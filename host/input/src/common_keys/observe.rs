@@ -42,15 +42,27 @@ pub struct Components {
     pub warnings: Vec<Warning>,
 }
 
-/// Reads one entry of `observe` that a plugin provides.
-pub fn read_component(entry: &Value, files: &FileAccess) -> Result<Components, ProfileError> {
+/// Reads one entry of `observe` that a plugin provides. The entry may refer to one of the `local` processes.
+pub fn read_component(
+    entry: &Value,
+    files: &FileAccess,
+    local: Vec<ComponentSpec>,
+) -> Result<Components, ProfileError> {
     let document = Document::from_json(entry, Path::new("component"));
-    let mut components = Components::default();
+    let mut components = Components::with_local(local);
     components.add_entry(&document, files)?;
     Ok(components)
 }
 
 impl Components {
+    /// Starts with the processes that the run starts itself. An entry without an address adds to one of them.
+    pub fn with_local(specs: Vec<ComponentSpec>) -> Self {
+        Self {
+            specs,
+            ..Self::default()
+        }
+    }
+
     /// Reads a document that is a list of entries, or has the key `observe`.
     pub fn add_list(
         &mut self,

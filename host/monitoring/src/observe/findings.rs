@@ -1,6 +1,6 @@
 //! The warnings and notes about an observed component.
 
-use kperf_cluster::observe::{InstanceEvent, Quantity, Source};
+use kperf_cluster::observe::{InstanceEvent, ProcessKind, Quantity, Source};
 use kperf_report::Finding;
 use kperf_results::{names::code, terminal_summary::format_value};
 
@@ -42,6 +42,7 @@ impl Recorder {
         let source = match self.spec.source {
             Source::Kubelets(_) => "kubelets",
             Source::Endpoint(_) => "endpoint",
+            Source::Process(_) => "process",
         };
         match &self.gaps.reason {
             Some(reason) if has_readings => warn(
@@ -157,7 +158,16 @@ impl Recorder {
             let message = format!("component {name}: the leader changed, which can delay its work");
             notes.push(Finding::info(code::OBSERVE_LEADER_CHANGE, message));
         }
-        if work.objects > 0 && self.spec.has_usage() && self.memory_growth() == Some(0.0) {
+        // Most components of a control plane have nothing to do with the run's objects.
+        let is_bystander = self
+            .spec
+            .process()
+            .is_some_and(|process| process.kind == ProcessKind::ControlPlane);
+        if work.objects > 0
+            && self.spec.has_usage()
+            && !is_bystander
+            && self.memory_growth() == Some(0.0)
+        {
             let message = format!(
                 "component {name}: the memory per object is 0, because the memory never exceeded its initial value"
             );

@@ -118,7 +118,7 @@ impl Recorder {
         // A component often stops responding, or is killed, at its peak. An endpoint does not report why its process ended.
         let lacks_peak = is_cut
             || lacks_end
-            || gaps.may_hide_peak
+            || (gaps.may_hide_peak && (self.has_sampled_peak || quantity != Quantity::Memory))
             || self.oom_kills > 0
             || has_lost_process
             || self.metrics_api_window.is_some()

@@ -9,7 +9,7 @@ use std::{
 use anyhow::Context as _;
 use kperf_cluster::{
     api::Cluster,
-    observe::{ComponentSpec, EndpointPoller, KubeletPoller, Round, Source},
+    observe::{ComponentSpec, EndpointPoller, KubeletPoller, ProcessPoller, Round, Source},
 };
 use kperf_engine::{StopSignal, config::Target};
 use kperf_process::{blocking_runtime::BlockingRuntime, shutdown::Shutdown};
@@ -37,6 +37,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Observer {
     cluster: Cluster,
     components: Vec<Arc<Component>>,
+    /// Includes the endpoints that serve only profiles.
+    specs: Vec<Arc<ComponentSpec>>,
     /// Notifies after each round of any component.
     rounds: watch::Sender<()>,
     runtime: Handle,
@@ -81,9 +83,10 @@ impl Observer {
         let cluster = Cluster::new(target)?;
         let rounds = watch::Sender::new(());
         let mut components = Vec::new();
-        for spec in specs {
+        let specs = Vec::from_iter(specs.iter().cloned().map(Arc::new));
+        for spec in specs.iter().filter(|spec| spec.is_polled()) {
             let component = Arc::new(Component {
-                spec: Arc::new(spec.clone()),
+                spec: Arc::clone(spec),
                 recorders: Mutex::default(),
                 poll_now: Notify::new(),
             });
@@ -98,6 +101,7 @@ impl Observer {
         Ok(Self {
             cluster,
             components,
+            specs,
             rounds,
             runtime: runtime.clone(),
             shutdown: shutdown.clone(),
@@ -113,9 +117,9 @@ impl Observer {
     /// Saves the Go profiles of the components until `end`.
     pub(super) fn profile(&self, directory: &Path, end: &StopSignal) -> JoinSet<Vec<Finding>> {
         let _guard = self.runtime.enter();
-        self.components
+        self.specs
             .iter()
-            .map(|component| Arc::clone(&component.spec))
+            .map(Arc::clone)
             .map(|spec| {
                 pprof::record(
                     self.cluster.clone(),
@@ -322,12 +326,14 @@ impl Component {
 enum Poller {
     Kubelets(Box<KubeletPoller>),
     Endpoint(Box<EndpointPoller>),
+    Process(ProcessPoller),
 }
 
 impl Poller {
     fn new(cluster: &Cluster, spec: &ComponentSpec) -> Self {
         match &spec.source {
             Source::Kubelets(pods) => Self::Kubelets(Box::new(KubeletPoller::new(cluster, pods))),
+            Source::Process(process) => Self::Process(ProcessPoller::new(process)),
             Source::Endpoint(endpoint) => {
                 Self::Endpoint(Box::new(EndpointPoller::new(cluster, endpoint)))
             }
@@ -338,6 +344,7 @@ impl Poller {
         match self {
             Self::Kubelets(poller) => poller.poll().await,
             Self::Endpoint(poller) => poller.poll().await,
+            Self::Process(poller) => poller.poll(),
         }
     }
 }

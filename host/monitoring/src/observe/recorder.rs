@@ -61,6 +61,8 @@ pub(super) struct Recorder {
     /// If the values come from `metrics.k8s.io`: the longest time over which that API has averaged the CPU usage.
     pub(super) metrics_api_window: Option<f64>,
     pub(super) gaps: Gaps,
+    /// False if the source has reported the peak memory between every two readings.
+    pub(super) has_sampled_peak: bool,
     /// True if a replica that is not observed was the leader at some time.
     pub(super) missed_leader: bool,
     pub(super) restarts: u64,
@@ -85,6 +87,7 @@ impl Recorder {
             resolution: None,
             metrics_api_window: None,
             gaps: Gaps::default(),
+            has_sampled_peak: false,
             missed_leader: false,
             restarts: 0,
             oom_kills: 0,
@@ -313,6 +316,7 @@ impl Recorder {
             _ if record.last_reading >= Some(self.end_offset()) => Ok(()),
             Ok(Some(reading)) => {
                 self.add_reading(&mut record, reading);
+                self.add_peak_memory(&mut record, instance.peak_memory);
                 Ok(())
             }
             Ok(None) if age <= MAX_AGE_SECONDS + 2.0 * self.metrics_api_window.unwrap_or(0.0) => {
@@ -448,6 +452,24 @@ impl Recorder {
                     .add(since, at, value);
                 total.round_span = Some((since, at));
             }
+        }
+    }
+
+    /// Only a local process reports its peaks, and it is the only instance of its component.
+    fn add_peak_memory(&mut self, record: &mut InstanceRecord, peak: Option<f64>) {
+        self.has_sampled_peak |= peak.is_none();
+        // The peak of the baseline precedes the period.
+        if let Some(bytes) = peak.filter(|_| self.rounds > 1) {
+            record
+                .samples
+                .entry(Quantity::Memory)
+                .or_default()
+                .raise_peak(bytes);
+            self.totals
+                .entry(Quantity::Memory)
+                .or_default()
+                .samples
+                .raise_peak(bytes);
         }
     }
 

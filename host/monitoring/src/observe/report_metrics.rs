@@ -7,7 +7,10 @@ use kperf_cluster::{
     server_metrics::Buckets,
 };
 use kperf_report::{Finding, Labels, Metric, Report};
-use kperf_results::lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL};
+use kperf_results::{
+    local_processes,
+    lower_bound::{AT_LEAST, AT_MOST, BOUND_LABEL},
+};
 use run_result::{
     Bucket,
     names::metric,
@@ -51,7 +54,22 @@ pub struct Observed {
 }
 
 impl Observed {
-    pub fn add_to(self, report: &mut Report) {
+    pub fn add_to(mut self, report: &mut Report) {
+        if let Some(name) = local_processes::observed_by_benchmark(report) {
+            // Only a metric that the user has named can be new.
+            let is_new = |row: &str, labels: &Labels| {
+                let mut known = report.metrics.iter();
+                labels
+                    .get("component")
+                    .is_none_or(|component| component != name)
+                    || (row == metric::COMPONENT_METRIC.as_str()
+                        && known.all(|known| known.labels != *labels))
+            };
+            self.metrics.retain(|row| is_new(&row.name, &row.labels));
+            self.timeline
+                .series
+                .retain(|series| is_new(&series.name, &series.labels));
+        }
         report.metrics.extend(self.metrics);
         report.findings.extend(self.findings);
         self.timeline.add_to(report);

@@ -14,7 +14,7 @@ use super::{
     component_rows,
     metric_extraction::{loads, observations},
 };
-use crate::{descriptor::is_search, names::code};
+use crate::{descriptor::is_search, local_processes, names::code};
 
 /// The prefix of the entries in a report's `environment` that describe the configuration of a benchmark.
 pub const SETTING_PREFIX: &str = "setting/";
@@ -76,8 +76,14 @@ pub(super) fn differences(before: &[&Report], after: &[&Report]) -> Vec<Finding>
         ]
         .concat()
     });
+    let control_plane_names: BTreeSet<String> = before
+        .iter()
+        .chain(after)
+        .flat_map(|report| local_processes::control_plane_settings(report).into_keys())
+        .collect();
     let environment = describe_differences(before, after, |report| {
         [
+            control_plane_conditions(report, &control_plane_names),
             server_conditions(report),
             machine_conditions(report),
             version_conditions(report),
@@ -152,6 +158,19 @@ fn benchmark_conditions(report: &Report, keys: &BTreeSet<&str>) -> Vec<Condition
         .collect()
 }
 
+/// `names` has the components and flags of all compared runs.
+fn control_plane_conditions(report: &Report, names: &BTreeSet<String>) -> Vec<Condition> {
+    let mut settings = local_processes::control_plane_settings(report);
+    if !settings.is_empty() {
+        for name in names {
+            settings
+                .entry(name.clone())
+                .or_insert_with(|| "none".to_owned());
+        }
+    }
+    settings.into_iter().collect()
+}
+
 fn variable_conditions(report: &Report) -> Vec<Condition> {
     let variables = report.environment.iter().filter_map(|(key, value)| {
         let name = key.strip_prefix(VARIABLE_PREFIX)?;
@@ -210,6 +229,9 @@ fn machine_conditions(report: &Report) -> Vec<Condition> {
         let value = match name {
             // Runners reach the built-in simulator through a new temporary kubeconfig in each run.
             "target" if report.is_simulated() => "the simulator",
+            "target" if local_processes::has_control_plane(report) => {
+                local_processes::CONTROL_PLANE_TARGET
+            }
             _ => report
                 .environment
                 .get(name)

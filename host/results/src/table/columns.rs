@@ -29,6 +29,7 @@ use crate::{
     component_metrics::components,
     descriptor::{Descriptors, MetricDescriptor, MetricRole, has_disruption, is_search},
     estimate::{Estimate, Uncertainty, served_rate},
+    local_processes,
     lower_bound::is_lower_bound,
     names::metric::{ITERATION_RATE, SERVER_CPU, SERVER_TOTAL_CORES_USED},
     threshold::{Measurement, ThresholdSpec, quote},
@@ -347,11 +348,19 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     }
     columns.extend(error_columns(report));
     let without_usage = columns.len();
-    for name in components(&report.metrics).take(MAX_SUBJECTS).map(quote) {
+    // Each column widens the intervals of all, so the API server stands for a local control plane.
+    let omitted = Vec::from_iter(
+        local_processes::versions(report)
+            .map(|(component, _)| component)
+            .chain(local_processes::aliases(report).map(|(_, process)| process)),
+    );
+    let names = components(&report.metrics).filter(|name| !omitted.contains(name));
+    for name in names.take(MAX_SUBJECTS).map(quote) {
         columns.push(format!("component_cpu{{component={name}}} mean"));
         columns.push(format!("component_memory{{component={name}}} max"));
     }
-    if columns.len() == without_usage && has(metric::SERVER_CORES_USED) && !report.is_simulated() {
+    let has_components = columns.len() > without_usage;
+    if !has_components && has(metric::SERVER_CORES_USED) && !report.is_simulated() {
         columns.push("server_cores_used as API server CPU".to_owned());
         // `server_cores_used` shows only the busiest server.
         if named(report, metric::SERVER_CORES_USED).count() > 1 && has(SERVER_TOTAL_CORES_USED) {
@@ -365,6 +374,11 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     let is_sampled = named(report, metric::SERVER_MEMORY).all(|peak| !is_lower_bound(peak));
     if has(metric::SERVER_MEMORY) && is_sampled {
         columns.push("server_memory{when=\"max\"} as API server memory max".to_owned());
+    } else if !has_components && local_processes::has_control_plane(report) {
+        columns.push(
+            "component_memory{component=\"kube-apiserver\"} max as API server memory max"
+                .to_owned(),
+        );
     }
     columns
 }

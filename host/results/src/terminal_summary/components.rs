@@ -11,6 +11,7 @@ use super::{
     layout::{Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
+use crate::local_processes::aliases;
 
 const MAX_ROWS: usize = 20;
 const PER_OBJECT: Column = ("CPU/object", metric::COMPONENT_CPU_PER_OBJECT, None);
@@ -26,7 +27,11 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
         ("peak", metric::COMPONENT_MEMORY, Some("max")),
         if has_objects { PER_OBJECT } else { PER_REQUEST },
     ];
-    let rows = components.iter().map(|component| {
+    // A process with two names has one row.
+    let distinct = components.iter().filter(|component| {
+        component.part.is_some() || aliases(report).all(|(alias, _)| alias != component.name)
+    });
+    let rows = distinct.map(|component| {
         let cell = |(_, name, statistic): Column| match component.metric(name, statistic) {
             Some(metric) => format_metric(metric, report, format_value),
             None => NO_VALUE.to_owned(),

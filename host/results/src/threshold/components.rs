@@ -38,6 +38,14 @@ impl ThresholdSpec {
         self.subject.component_metric(&self.expression).is_some()
     }
 
+    /// The labels that select series of the component's own metric.
+    pub fn series_labels(&self) -> Vec<(String, String)> {
+        self.required_labels()
+            .filter(|label| *label != "metric" && !HOST_LABELS.contains(label))
+            .filter_map(|label| Some((label.to_owned(), self.label(label)?.to_owned())))
+            .collect()
+    }
+
     /// Returns the reason why the threshold can apply to no component.
     pub fn component_problem(&self) -> Option<String> {
         let defined = self.subject.component_metric(&self.expression)?;

@@ -34,7 +34,7 @@ pub(super) fn print_components(
         None => control_plane::remove_endpoints_without_token(specs, warnings),
     }
     let (mut lines, mut choices) = (Vec::new(), BTreeSet::new());
-    for spec in specs.iter() {
+    for spec in specs.iter().filter(|spec| spec.is_polled()) {
         let action = match &spec.source {
             Source::Kubelets(PodSelector {
                 namespace,
@@ -47,6 +47,7 @@ pub(super) fn print_components(
                 ]);
                 format!("read CPU and memory of pods {namespace}/{selector} from the kubelets")
             }
+            Source::Process(_) => "read CPU and memory of its process".to_owned(),
             Source::Endpoint(endpoint) => preview_endpoint(endpoint, intents, &mut choices),
         };
         lines.push(format!("{}: {action}", spec.name));
@@ -142,6 +143,7 @@ fn preview_endpoint(
     };
     let mut action = match &endpoint.address {
         Address::Host(host) => format!("scrape {host}"),
+        Address::Process(_) => return "scrape its metrics".to_owned(),
         Address::Service { name, .. } => in_cluster("service", &name.namespace, &name.name),
         Address::Pod { name, .. } => in_cluster("pod", &name.namespace, &name.name),
         Address::Pods { pods, .. } => in_cluster("pods", &pods.namespace, &pods.selector),
@@ -153,7 +155,7 @@ fn preview_endpoint(
     action += match endpoint.tls {
         None => " over HTTP",
         Some(Verification::Skip) => " over unverified HTTPS",
-        Some(Verification::Verify { .. }) => " over HTTPS",
+        Some(Verification::Verify { .. } | Verification::Mutual(_)) => " over HTTPS",
     };
     if let Some(ObjectName { namespace, name }) = &endpoint.service_account {
         let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{name}/token");

@@ -42,6 +42,12 @@ fn source_problem(
         (!has_pods).then(|| "needs `pods` to count OOM kills".to_owned())?
     } else {
         let wanted = threshold.label("metric")?;
+        // The run selects the metrics of a local process that a threshold names.
+        if threshold.label("component").is_some()
+            && specs.clone().any(ComponentSpec::is_local_endpoint)
+        {
+            return None;
+        }
         let selectors = specs.flat_map(ComponentSpec::metrics);
         let names: Vec<&String> = selectors.map(|selector| &selector.name).collect();
         let hint = suggest(wanted, &names);

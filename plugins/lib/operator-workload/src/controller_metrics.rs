@@ -57,9 +57,14 @@ impl Controller {
         let interval_ns =
             Duration::Text(metrics.interval.clone()).to_positive_ns("metrics.interval")?;
         let observer = create_observer(metrics, metrics.selectors.iter().flatten().cloned())?;
-        let address = [&metrics.url, &metrics.service, &metrics.pod]
-            .into_iter()
-            .find_map(|address| address.as_ref()?.split('?').next());
+        let address = [
+            &metrics.url,
+            &metrics.service,
+            &metrics.pod,
+            &metrics.component,
+        ]
+        .into_iter()
+        .find_map(|address| address.as_ref()?.split('?').next());
         Ok(Self {
             observer,
             address: address.unwrap_or("its pods").to_owned(),

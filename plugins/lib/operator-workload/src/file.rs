@@ -100,7 +100,7 @@ pub struct OperatorFile {
     /// each write of each object.
     #[serde(default = "default_timeout")]
     pub(crate) timeout: Duration,
-    /// The controller's Prometheus metrics endpoint.
+    /// The controller's Prometheus metrics endpoint. Defaults to the `metrics` of the program that `setup` starts.
     pub(crate) metrics: Option<Metrics>,
 }
 
@@ -298,7 +298,7 @@ pub(crate) struct Child {
     pub(crate) selector: Option<String>,
 }
 
-/// An entry of `observe`, without `name` and `pprof`. Set one of `url`, `service`, `pod` and `pods`.
+/// An entry of `observe`, without `name` and `pprof`. Set one of `url`, `service`, `pod`, `pods` and `component`.
 #[derive(Clone, Debug, Deserialize, serde::Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Metrics {
@@ -310,6 +310,8 @@ pub(crate) struct Metrics {
     pub(crate) pod: Option<String>,
     /// The `namespace` and `selector` of pods whose CPU and memory are read from their kubelets.
     pub(crate) pods: Option<Map<String, Value>>,
+    /// A started program, or a component of the local control plane. Defaults to the started program that has `metrics`.
+    pub(crate) component: Option<String>,
     /// With `pods`: the number or name of a port at which each pod is scraped too.
     pub(crate) port: Option<Value>,
     /// `http` or `https`. Defaults to `https` with `tls` or `serviceAccount`.

@@ -127,10 +127,11 @@ pub fn substitute_run_scope(
         let mut texts = Vec::new();
         match &mut spec.source {
             Source::Kubelets(pods) => texts.extend([&mut pods.namespace, &mut pods.selector]),
+            Source::Process(_) => {}
             Source::Endpoint(endpoint) => {
                 let mut objects = Vec::from_iter(&mut endpoint.service_account);
                 match &mut endpoint.address {
-                    Address::Host(_) | Address::ApiServer => {}
+                    Address::Host(_) | Address::Process(_) | Address::ApiServer => {}
                     Address::Service { name, .. } | Address::Pod { name, .. } => objects.push(name),
                     Address::Pods { pods, .. } => {
                         texts.extend([&mut pods.namespace, &mut pods.selector])

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kperf_cluster::observe::{
     Address, ComponentSpec, EndpointSpec, MetricSelector, ObjectName, PodAccess, PodSelector,
-    Source, Verification,
+    ProcessKind, Source, Verification,
 };
 
 use crate::keys::{Key, keys};
@@ -82,16 +82,40 @@ pub(super) fn kubeadm_specs(
     specs.collect()
 }
 
+/// Selects the same metrics on a local control plane. Returns false if the run has none.
+pub(super) fn select_local_metrics(
+    specs: &mut [ComponentSpec],
+    interval: Option<Duration>,
+) -> bool {
+    let mut processes = specs.iter().filter_map(ComponentSpec::process);
+    if !processes.any(|process| process.kind == ProcessKind::ControlPlane) {
+        return false;
+    }
+    for pod in &STATIC_PODS {
+        for spec in specs.iter_mut().filter(|spec| spec.name == pod.name) {
+            spec.interval = interval.or(spec.interval);
+            if let Some(endpoint) = spec.local_endpoint_mut(pod.name) {
+                endpoint.select(pod.selectors());
+            }
+        }
+    }
+    true
+}
+
 impl StaticPod {
+    fn selectors(&self) -> impl Iterator<Item = MetricSelector> {
+        self.metrics.iter().map(|name| MetricSelector {
+            name: (*name).to_owned(),
+            labels: Vec::new(),
+        })
+    }
+
     fn sources(&self, account: Option<&ObjectName>) -> [Source; 2] {
         let pods = PodSelector {
             namespace: "kube-system".to_owned(),
             selector: format!("tier=control-plane,component={}", self.name),
         };
-        let metrics = self.metrics.iter().map(|name| MetricSelector {
-            name: (*name).to_owned(),
-            labels: Vec::new(),
-        });
+
         let endpoint = EndpointSpec {
             address: Address::Pods {
                 pods: pods.clone(),
@@ -102,7 +126,7 @@ impl StaticPod {
             // The components generate self-signed certificates at their start.
             tls: self.is_secure.then_some(Verification::Skip),
             service_account: account.filter(|_| self.is_secure).cloned(),
-            metrics: metrics.collect(),
+            metrics: self.selectors().collect(),
             pprof: Vec::new(),
         };
         [Source::Kubelets(pods), Source::Endpoint(Box::new(endpoint))]

@@ -25,7 +25,7 @@ use crate::{
 
 /// The keys of an entry of `observe`.
 pub const OBSERVE_KEYS: &[Key] = keys! {
-    /// The value of the label `component` in the report.
+    /// The value of the label `component` in the report. Without an address, the name of a started program or of a component of the local control plane.
     "name": String, required();
     /// Pods whose CPU and memory are read from their kubelets.
     "pods": Mapping(POD_KEYS), one_of();
@@ -98,12 +98,16 @@ impl FieldReader<'_> {
     ) -> Option<()> {
         let has_source = SOURCE_KEYS.iter().any(|key| !item[*key].is_null());
         if item.as_str().or(item["name"].as_str()) == Some(CONTROL_PLANE) && !has_source {
-            return self.control_plane(path, item, components);
+            return self.control_plane_entry(path, item, components);
         }
         let mut entry = Fields::new(self, path.to_owned(), item, OBSERVE_KEYS)?;
         let name = entry.parse("name", parse_name)?;
-        if components.specs.iter().any(|spec| spec.name == name) {
-            entry.reject(&["name"], &format!("duplicate component `{name}`"));
+        let known = components.specs.iter().find(|spec| spec.name == name);
+        match known.map(|spec| spec.process().is_some()) {
+            Some(true) if !has_source => return entry.add_to_local(&name, &mut components.specs),
+            Some(true) => entry.reject(&["name"], &format!("the run starts and observes `{name}` itself; remove the address, or choose another name")),
+            Some(false) => entry.reject(&["name"], &format!("duplicate component `{name}`")),
+            None => {}
         }
         let interval = entry.interval();
         for source in entry.sources(files)? {
@@ -131,7 +135,7 @@ impl FieldReader<'_> {
         Some(())
     }
 
-    fn control_plane(
+    fn control_plane_entry(
         &mut self,
         path: &str,
         item: &Yaml,
@@ -142,6 +146,13 @@ impl FieldReader<'_> {
             let mut entry = Fields::new(self, path.to_owned(), item, CONTROL_PLANE_KEYS)?;
             account = entry.parse("serviceAccount", address::parse_object);
             interval = entry.interval();
+        }
+        if control_plane::select_local_metrics(&mut components.specs, interval) {
+            if account.is_some() {
+                let message = "has no effect, because the local control plane needs no token";
+                self.add_problem(&key_path(path, "serviceAccount"), message);
+            }
+            return Some(());
         }
         let specs = control_plane::kubeadm_specs(account.as_ref(), interval);
         let mut names = specs.iter().map(|spec| &spec.name);
@@ -239,6 +250,38 @@ impl<'a, 'b> Fields<'a, 'b> {
         items
     }
 
+    /// Adds the metrics and the profiles of this entry to a process that the run starts.
+    fn add_to_local(&mut self, name: &str, specs: &mut [ComponentSpec]) -> Option<()> {
+        self.reject(
+            &["port", "path", "scheme", "tls"],
+            "has no effect, because the run knows the address of this process",
+        );
+        let interval = self.interval();
+        for spec in specs.iter_mut().filter(|spec| spec.name == name) {
+            spec.interval = interval.or(spec.interval);
+        }
+        let Some(endpoint) = specs
+            .iter_mut()
+            .find_map(|spec| spec.local_endpoint_mut(name))
+        else {
+            self.reject(
+                &["metrics", "pprof", "serviceAccount"],
+                "requires the key `metrics` in the set-up entry of this program",
+            );
+            return None;
+        };
+        endpoint.select(self.parse_set("metrics", parse_metric));
+        for profile in self.parse_set("pprof", parse_profile) {
+            if !endpoint.pprof.contains(&profile) {
+                endpoint.pprof.push(profile);
+            }
+        }
+        if let Some(account) = self.parse("serviceAccount", address::parse_object) {
+            endpoint.service_account = Some(account);
+        }
+        Some(())
+    }
+
     fn sources(&mut self, files: &FileAccess) -> Option<Vec<Source>> {
         let mut keys = SOURCE_KEYS.to_vec();
         keys.retain(|key| self.has(key));
@@ -247,7 +290,7 @@ impl<'a, 'b> Fields<'a, 'b> {
             ["url"] => self.parse("url", address::parse_url)?,
             [key] => self.parse(key, |text| address::parse_object_port(key, text))?,
             _ => {
-                let message = "must have exactly one of `pods`, `service`, `pod` and `url`";
+                let message = "must have exactly one of `pods`, `service`, `pod` and `url`, unless it names a process that the run starts";
                 self.reader.add_problem(&self.path, message);
                 return None;
             }

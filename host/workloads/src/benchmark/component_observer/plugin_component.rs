@@ -7,16 +7,18 @@ use kperf_cluster::{
     observe::{Address, ComponentSpec, PodAccess, Source, Verification},
 };
 use kperf_input::{
-    common_keys::{read_component, substitute_run_scope},
+    common_keys::{Components, read_component, substitute_run_scope},
     plugins::file_access::FileAccess,
 };
+use kperf_results::local_processes::alias_key;
 use kperf_run::job::Mode;
 use kperf_runtime::{Failure, failure};
 use serde_json::Value;
 
 use crate::benchmark::{
     Benchmark, call_failure::to_plugin_failure, change_guard::ChangeGuard,
-    cluster_operations::url_fetch::UrlFetch, run_namespace::RunSetup, shared::Shared,
+    cluster_operations::url_fetch::UrlFetch, result_recorder::Recorder, run_namespace::RunSetup,
+    shared::Shared,
 };
 
 const MAX_ENTRY_BYTES: usize = 16 << 10;
@@ -26,6 +28,7 @@ pub(super) struct ComponentResolver {
     session: Arc<Session>,
     guard: Arc<ChangeGuard>,
     setup: Arc<RunSetup>,
+    recorder: Arc<Recorder>,
     user_components: Vec<ComponentSpec>,
 }
 
@@ -36,6 +39,7 @@ impl ComponentResolver {
             session: Arc::clone(&shared.session),
             guard: Arc::clone(&shared.guard),
             setup: Arc::clone(setup),
+            recorder: Arc::clone(&shared.recorder),
             user_components: shared.thresholds.planned.components.to_vec(),
         }
     }
@@ -45,15 +49,19 @@ impl ComponentResolver {
         if entry.len() > MAX_ENTRY_BYTES {
             return Err(invalid("", "the component exceeds the limit of 16 KiB"));
         }
-        let entry: Value = serde_json::from_str(entry).map_err(|error| invalid("", error))?;
+        let mut entry: Value = serde_json::from_str(entry).map_err(|error| invalid("", error))?;
         if !entry["pprof"].is_null() {
             return Err(invalid("pprof", "is supported only in `observe`"));
         }
-        if self
+        let process = entry
+            .as_object_mut()
+            .and_then(|keys| keys.remove("component"));
+        let process = process.as_ref().and_then(Value::as_str);
+        let mut others = self
             .user_components
             .iter()
-            .any(|spec| entry["name"] == spec.name)
-        {
+            .filter(|spec| Some(&*spec.name) != process);
+        if others.any(|spec| entry["name"] == spec.name) {
             return Err(invalid(
                 "",
                 format!(
@@ -62,15 +70,15 @@ impl ComponentResolver {
                 ),
             ));
         }
+        if let Some(process) = process {
+            return self.resolve_local(process, entry);
+        }
         let files = if benchmark.plugin.is_trusted() {
             &benchmark.files
         } else {
             &FileAccess::none()
         };
-        let mut components = read_component(&entry, files).map_err(|mut error| {
-            let problem = error.problems.swap_remove(0);
-            invalid(&problem.path, problem.message)
-        })?;
+        let mut components = read_entry(&entry, files, Vec::new())?;
         substitute_run_scope(
             &mut components.specs,
             self.setup.definition().namespace(),
@@ -100,6 +108,44 @@ impl ComponentResolver {
             }
         }
         Ok(components.specs)
+    }
+
+    /// Observes a process that the run starts a second time, with the name and the metrics of `entry`.
+    fn resolve_local(
+        &self,
+        process: &str,
+        mut entry: Value,
+    ) -> Result<Vec<ComponentSpec>, Failure> {
+        if !self.benchmark.plugin.is_trusted() {
+            return Err(failure(
+                "denied",
+                "a third-party plugin cannot use `component`",
+            ));
+        }
+        // The plan has checked the name, and a dry run starts no process.
+        if self.benchmark.is_dry_run() {
+            return Ok(Vec::new());
+        }
+        let name = entry["name"].as_str().unwrap_or_default().to_owned();
+        let specs = self
+            .user_components
+            .iter()
+            .filter(|spec| spec.name == process);
+        // A third spec has only the profiles.
+        let mut specs = Vec::from_iter(specs.take(2).cloned());
+        for spec in &mut specs {
+            spec.name.clone_from(&name);
+            if let Some(endpoint) = spec.local_endpoint_mut(&name) {
+                (endpoint.metrics, endpoint.pprof) = (Vec::new(), Vec::new());
+            }
+        }
+        if !specs.iter().any(ComponentSpec::is_local_endpoint) {
+            entry["metrics"] = Value::Null;
+        }
+        let specs = read_entry(&entry, &FileAccess::none(), specs)?.specs;
+        self.recorder
+            .set_fact(alias_key(&name), Value::from(process).to_string());
+        Ok(specs)
     }
 
     /// Applies the rules of `call.fetch` or `call.fetch-url`. Returns `None` if neither could send the requests.
@@ -156,6 +202,17 @@ impl ComponentResolver {
             }
         }
     }
+}
+
+fn read_entry(
+    entry: &Value,
+    files: &FileAccess,
+    local: Vec<ComponentSpec>,
+) -> Result<Components, Failure> {
+    read_component(entry, files, local).map_err(|mut error| {
+        let problem = error.problems.swap_remove(0);
+        invalid(&problem.path, problem.message)
+    })
 }
 
 fn invalid(key: &str, message: impl std::fmt::Display) -> Failure {

@@ -1,0 +1,58 @@
+//! The entries of a report's `environment` that describe the processes that the run has started.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `controlPlane/etcd` | the component's version |
+//! | `controlPlane/etcd/--unsafe-no-fsync` | the value of a flag |
+//! | `sameProcess/controller` | the process that a benchmark has observed a second time under this name |
+
+use kperf_report::{Labels, Report};
+
+const CONTROL_PLANE_PREFIX: &str = "controlPlane/";
+const ALIAS_PREFIX: &str = "sameProcess/";
+
+/// The start of the target's description. The port of the target differs in every run, so it does not identify it.
+pub const CONTROL_PLANE_TARGET: &str = "local control plane";
+
+pub fn version_key(component: &str) -> String {
+    format!("{CONTROL_PLANE_PREFIX}{component}")
+}
+
+pub fn flag_key(component: &str, flag: &str) -> String {
+    format!("{CONTROL_PLANE_PREFIX}{component}/{flag}")
+}
+
+pub fn alias_key(component: &str) -> String {
+    format!("{ALIAS_PREFIX}{component}")
+}
+
+fn entries<'a>(report: &'a Report, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let entries = report.environment.iter();
+    entries.filter_map(move |(key, value)| Some((key.strip_prefix(prefix)?, value.as_str())))
+}
+
+pub fn has_control_plane(report: &Report) -> bool {
+    versions(report).next().is_some()
+}
+
+/// Returns the name and the version of each component of a local control plane.
+pub fn versions(report: &Report) -> impl Iterator<Item = (&str, &str)> {
+    entries(report, CONTROL_PLANE_PREFIX).filter(|(name, _)| !name.contains('/'))
+}
+
+/// Returns the versions and the flags of a local control plane, by names such as `etcd` and `etcd --unsafe-no-fsync`.
+pub fn control_plane_settings(report: &Report) -> Labels {
+    entries(report, CONTROL_PLANE_PREFIX)
+        .map(|(name, value)| (name.replacen('/', " ", 1), value.to_owned()))
+        .collect()
+}
+
+/// Returns each second name of a process, with its own name.
+pub(crate) fn aliases(report: &Report) -> impl Iterator<Item = (&str, &str)> {
+    entries(report, ALIAS_PREFIX).filter(|(alias, process)| alias != process)
+}
+
+/// Returns a process whose usage a benchmark has reported under the process's own name.
+pub fn observed_by_benchmark(report: &Report) -> Option<&str> {
+    entries(report, ALIAS_PREFIX).find_map(|(alias, process)| (alias == process).then_some(process))
+}
