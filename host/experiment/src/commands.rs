@@ -207,8 +207,8 @@ fn kubeconfig_paths(
     let mut paths = vec![temporary.path().to_owned()];
     let source = match &request.target.choice {
         Ok(TargetChoice::Cluster(cluster)) => &cluster.source,
-        // The simulator exists only during the run, so commands get no cluster.
-        Ok(TargetChoice::Sim(_)) => return Ok(paths),
+        // A disposable target exists only during the run, so commands get no cluster.
+        Ok(TargetChoice::Sim(_) | TargetChoice::ControlPlane(_)) => return Ok(paths),
         Err(_) => return Ok(Vec::new()),
     };
     let TargetSource::Kubeconfig { path, context } = source else {

@@ -49,6 +49,9 @@ use super::{
     variants::{REPETITION_LABEL, Variant},
 };
 
+/// Has a directory for the local programs of each run.
+const LOGS_DIRECTORY: &str = "logs";
+
 /// How long a run without `before` waits for a server that the previous run may have brought down.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -318,7 +321,7 @@ impl<'a> Execution<'a> {
     }
 
     fn check_target(&self, index: usize) -> Result<(), ExitError> {
-        if self.experiment.base.selects_simulator() {
+        if self.experiment.base.has_disposable_target() {
             return Ok(());
         }
         self.check_kubeconfig()?;
@@ -339,6 +342,8 @@ impl<'a> Execution<'a> {
         let path = self.directory.path.join(&run.report);
         // The new report replaces a partial report, even if that was compressed.
         fs::remove_file(compressed_path(&path)).ok();
+        let log_directory = self.directory.path.join(LOGS_DIRECTORY).join(&run.report);
+        request.log_directory = Some(log_directory.with_extension(""));
         // A resumed journal may spell a level differently.
         for (factor, level) in zip(&self.experiment.factors, &run.levels) {
             request.labels.retain(|(name, _)| *name != factor.name);
@@ -357,7 +362,7 @@ impl<'a> Execution<'a> {
         let recorder = Arc::new(RunRecorder {
             directory: Arc::clone(&self.directory),
             index,
-            needs_cleanup: !request.selects_simulator() && !request.cleanup.keep,
+            needs_cleanup: !request.has_disposable_target() && !request.cleanup.keep,
             consent: Arc::clone(&self.consent),
             result: Mutex::default(),
         });

@@ -69,7 +69,7 @@ pub(super) fn connect(request: &RunRequest) -> Result<ClusterConnection, ExitErr
 
 /// After `before`, the server must be ready. Otherwise any response suffices, as for an ordinary run.
 pub(super) fn probe(request: &RunRequest, variant: &Variant) -> Result<(), ExitError> {
-    if request.selects_simulator() {
+    if request.has_disposable_target() {
         return Ok(());
     }
     let ClusterConnection {

@@ -11,7 +11,7 @@ use kperf_input::report_files::stored_path;
 use kperf_plan::Input;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_results::compare::MAX_REPETITIONS;
-use kperf_run::run_id;
+use kperf_run::{logs::RESULTS_PARENT, run_id};
 use parking_lot::Mutex;
 
 use super::{
@@ -23,7 +23,6 @@ use super::{
     variants::Variant,
 };
 
-const DEFAULT_PARENT: &str = "kperf-results";
 const MAX_NAME_CHARS: usize = 100;
 
 pub(super) struct ResultsDirectory {
@@ -199,13 +198,13 @@ fn default_path(input: &Input, resumes: bool) -> PathBuf {
         (None, _) => Path::new("experiment"),
     };
     let prefix = to_file_name(&source.file_stem().unwrap_or_default().to_string_lossy()) + "-";
-    let entries = fs::read_dir(DEFAULT_PARENT).into_iter().flatten().flatten();
+    let entries = fs::read_dir(RESULTS_PARENT).into_iter().flatten().flatten();
     let latest = entries
         .map(|entry| entry.file_name())
         .filter_map(|name| name.to_str()?.strip_prefix(&prefix)?.parse::<u32>().ok())
         .max();
     let number = latest.map_or(1, |latest| u64::from(latest) + u64::from(!resumes));
-    Path::new(DEFAULT_PARENT).join(format!("{prefix}{number}"))
+    Path::new(RESULTS_PARENT).join(format!("{prefix}{number}"))
 }
 
 pub(super) fn plan_runs(variants: &[Variant], order: &[usize]) -> Vec<PlannedRun> {

@@ -36,8 +36,9 @@ pub(super) const ENVIRONMENT_PREFIX: &str = "KPERF_";
 
 /// The flags that can vary, apart from the load flags. None of them grants a permission.
 const OTHER_FLAGS: &str = "user-agent runners shards deadline drain tick pile-up disable-compression max-backlog context sim sim-faults";
-/// A file must not select a kubeconfig, which can run programs, or a server, which receives the user's token.
-const COMMAND_LINE_FLAGS: &str = "kubeconfig server";
+/// A file must not select a kubeconfig, which can run programs, a server, which receives the user's token, or the
+/// programs of a control plane.
+const COMMAND_LINE_FLAGS: &str = "kubeconfig server control-plane";
 
 #[derive(Debug, Default)]
 pub(super) struct Variant {
@@ -78,7 +79,10 @@ pub(super) fn closest_flag(name: &str, outline: &Outline) -> Option<&'static str
 }
 
 pub(super) fn selects_target(flag: &str) -> bool {
-    matches!(flag, "context" | "kubeconfig" | "server" | "sim")
+    matches!(
+        flag,
+        "context" | "kubeconfig" | "server" | "sim" | "control-plane"
+    )
 }
 
 /// Returns the name of a factor and the names that its levels set, each in one spelling.
@@ -372,7 +376,8 @@ impl Scope<'_> {
         let name = &setting.path.join(".");
         variant.values.insert(setting.name(), setting.text().into());
         if !self.variables.contains_key(name) && !self.outline.plugin_keys.contains(name) {
-            let restricted = find_flag(COMMAND_LINE_FLAGS, name);
+            // In camel case, `control-plane` is a key.
+            let restricted = COMMAND_LINE_FLAGS.split(' ').find(|flag| flag == name);
             ensure!(
                 restricted.is_none() || factor.location.is_none(),
                 "{origin}: a file cannot select the {name}; vary `context`, or remove the entry and use --vary {name}=…"

@@ -130,7 +130,8 @@ pub fn file_schema(manifest: &PluginManifest) -> Value {
 
 /// The common keys of a file belong to the host, so only `--set` reaches a plugin's own key with such a name.
 fn is_hidden_by_common_key(schema: &Value, key: &str) -> bool {
-    matches!(key, "setup" | "observe" | "experiment") && !schema["properties"][key].is_null()
+    matches!(key, "setup" | "observe" | "experiment" | "controlPlane")
+        && !schema["properties"][key].is_null()
 }
 
 /// Describes an optional key as the schemas of plugins do: null is allowed, and there is no default to fill in.

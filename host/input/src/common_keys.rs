@@ -1,6 +1,7 @@
 //! The keys that have the same meaning in profiles, runner group files and benchmark files. The host reads them; a
 //! plugin gets only its own keys.
 
+pub mod control_plane;
 pub mod experiment;
 mod grants;
 mod observe;
@@ -42,6 +43,8 @@ pub const COMMON_KEYS: &[Key] = keys! {
     "experiment": Mapping(experiment::EXPERIMENT_KEYS);
     /// API requests that third-party plugins may send, as `VERBS:RESOURCE[.GROUP][@NAMESPACE]`, such as `list:pods`.
     "grants": List(&String);
+    /// The flags, feature gates and nodes of the control plane that `--control-plane` starts.
+    "controlPlane": Mapping(control_plane::CONTROL_PLANE_KEYS);
 };
 
 #[derive(Clone, Debug, Default)]
@@ -62,6 +65,7 @@ pub struct CommonKeys {
     pub has_experiment: bool,
     /// The API requests that third-party plugins may make.
     pub grants: Vec<Grant>,
+    pub control_plane: Option<control_plane::ControlPlaneSpec>,
     /// The source positions of keys. `None` without a file.
     pub document: Option<Arc<Document>>,
 }
@@ -88,6 +92,7 @@ impl CommonKeys {
             thresholds: reader.thresholds("", top),
             has_experiment: value(experiment::KEY).is_some(),
             grants: reader.grants(top),
+            control_plane: value(control_plane::KEY).and_then(|_| reader.control_plane_spec(top)),
             document: Some(Arc::new(document.clone())),
         }
     }

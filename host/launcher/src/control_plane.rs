@@ -58,6 +58,15 @@ pub struct ControlPlane {
 impl ControlPlane {
     /// Starts the components, and waits until they and the virtual nodes are ready.
     pub fn start(config: Config, is_cancelled: IsCancelled<'_>) -> anyhow::Result<Self> {
+        Self::start_or_inspect(config, is_cancelled, &|_| {})
+    }
+
+    /// Like [`Self::start`]. After a failure, `inspect` may read the logs before they are deleted.
+    pub fn start_or_inspect(
+        config: Config,
+        is_cancelled: IsCancelled<'_>,
+        inspect: &dyn Fn(&Self),
+    ) -> anyhow::Result<Self> {
         for component in Component::ALL {
             if config.starts(component) {
                 config.programs.require(component)?;
@@ -70,7 +79,10 @@ impl ControlPlane {
             match plane.boot(is_cancelled) {
                 Ok(()) => return Ok(plane),
                 Err(_) if attempts < MAX_ATTEMPTS && plane.lost_a_port() => {}
-                Err(error) => return Err(error),
+                Err(error) => {
+                    inspect(&plane);
+                    return Err(error);
+                }
             }
         }
     }

@@ -88,7 +88,7 @@ impl Process {
         match self.log_tail().as_str() {
             "" => bail!("{} exited ({status}) without any output", self.name),
             tail => bail!(
-                "{} exited ({status}); its last log lines:\n{tail}",
+                "{} exited ({status})\nits last log lines:\n{tail}",
                 self.name
             ),
         }

@@ -26,6 +26,7 @@ impl Digest {
             &job.observe,
             &job.thresholds,
             job.deletes_load_objects,
+            job.target.control_plane().map(|choice| &choice.spec),
         );
         Self {
             parts: vec![format!("{settings:?}"), job.setup.canonical_form()],

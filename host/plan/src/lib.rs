@@ -11,6 +11,7 @@
 
 mod benchmark;
 mod check;
+mod control_plane;
 mod digest;
 pub mod generator_config;
 mod input_file;
@@ -31,7 +32,7 @@ use anyhow::Context as _;
 use kperf_cluster::access::authorization_gate::Access;
 pub use kperf_input::warning::Warning;
 use kperf_input::{
-    common_keys::{CommonKeys, Components},
+    common_keys::{CommonKeys, Components, control_plane::ControlPlaneSpec},
     format_detection::FileKind,
     plugins::{Plugins, file_access::FileAccess, suggest_only},
     profile::Problem,
@@ -182,6 +183,8 @@ pub struct Resolver<'a> {
     splits_assignments: bool,
     /// The number of the job's thresholds that come from the files of `--observe`.
     observe_file_thresholds: usize,
+    /// From the command line, if the input has no common keys.
+    control_plane: Option<ControlPlaneSpec>,
 }
 
 impl<'a> Resolver<'a> {
@@ -196,6 +199,7 @@ impl<'a> Resolver<'a> {
             warn,
             splits_assignments: false,
             observe_file_thresholds: 0,
+            control_plane: None,
         }
     }
 
@@ -226,7 +230,7 @@ impl<'a> Resolver<'a> {
         if let Some(options) = &self.request.search {
             return self.search(options);
         }
-        let input = match self.source(kind)? {
+        let mut input = match self.source(kind)? {
             Source::Check(options) => return self.check(options),
             Source::Profile(path) => {
                 let profile = self.read_profile(&path)?;
@@ -237,6 +241,7 @@ impl<'a> Resolver<'a> {
         let plugin = self.load_plugin(&input, |world| {
             world.is_generator() || world == World::Benchmark
         })?;
+        self.take_control_plane_overrides(&plugin, &mut input)?;
         check_variables(&plugin, &input)?;
         if plugin.world() == World::Benchmark {
             self.benchmark(plugin, &input)
@@ -376,10 +381,11 @@ impl<'a> Resolver<'a> {
             thresholds,
             failure_limit: request.failure_limit,
             outputs,
+            log_directory: request.log_directory.clone(),
             summary_on_stderr: request.summary_on_stderr,
             ..Job::new(
                 request.invocation.clone(),
-                request.target()?,
+                self.target(common)?,
                 access,
                 request.engine.clone(),
                 request.seed,

@@ -72,6 +72,7 @@ pub struct RunRequest {
     pub deletes_load_objects: bool,
     pub labels: Vec<(String, String)>,
     pub outputs: OutputSelection,
+    pub log_directory: Option<PathBuf>,
     /// Whether standard output is reserved for the command's own data.
     pub summary_on_stderr: bool,
     pub grants: Vec<Grant>,
@@ -212,6 +213,11 @@ impl RunRequest {
     /// Returns whether `--sim` is set. A dry run that only falls back to the simulator is intended for a real cluster.
     pub fn selects_simulator(&self) -> bool {
         matches!(self.target.choice, Ok(TargetChoice::Sim(_)))
+    }
+
+    /// Returns whether each run starts its own target.
+    pub fn has_disposable_target(&self) -> bool {
+        (self.target.choice.as_ref()).is_ok_and(TargetChoice::is_disposable)
     }
 
     /// Registers the run's credentials before the first plugin is opened. Plugins may read files immediately, and files

@@ -70,7 +70,7 @@ impl GroupRequest {
         let is_untrusted = |uri: &SpecUri| matches!(uri, SpecUri::ConfigMap { .. });
         let target = self.run.target()?;
         // The driver contacts the cluster for the pods. `connect` rejects `--sim`, also in a dry run.
-        let needs_cluster = (!is_local && self.run.selects_simulator())
+        let needs_cluster = (!is_local && self.run.has_disposable_target())
             || uris.iter().any(|(uri, _)| is_untrusted(uri));
         let connection = needs_cluster
             .then(|| connect(&target, invocation))
@@ -124,6 +124,15 @@ impl GroupRequest {
             resolver.report_all(file.profile.resolve().or_exit(Exit::Usage)?.warnings);
             let files = file.profile.files(self.run.loader());
             let mut job = self.job(&mut resolver, &name, &file.profile.common, &files)?;
+            let spec = |job: &Job| job.target.control_plane().map(|choice| choice.spec.clone());
+            if inputs
+                .first()
+                .is_some_and(|(_, _, _, first)| spec(first) != spec(&job))
+            {
+                bail_usage!(
+                    "{text}: the runner groups share one control plane; give them the same `controlPlane`"
+                );
+            }
             protect_inputs(&job.outputs, &self.protected_files(uris))?;
             job.deletes_load_objects = self.run.cleans_up_loads(file.profile.cleanup);
             if launcher.supervision == Supervision::Detached {

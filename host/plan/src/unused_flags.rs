@@ -114,6 +114,11 @@ impl UsedFeatures {
         let is_experiment =
             request.is_in_experiment || sets.any(|item| item.path == [experiment::KEY]);
         used.record(Feature::ExternalAccess, is_experiment);
+        // The flags of its components need `--allow`.
+        used.record(
+            Feature::ExternalAccess,
+            plan.job.target.control_plane().is_some(),
+        );
         match &plan.workload {
             Workload::Load(load) => {
                 used.record(Feature::Load, true);

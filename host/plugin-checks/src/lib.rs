@@ -291,6 +291,7 @@ fn skip_keys_of_runs(checks: &mut Checks, common: &CommonKeys) {
         (!common.thresholds.is_empty(), "`thresholds`"),
         (common.has_experiment, "`experiment`"),
         (!common.grants.is_empty(), "`grants`"),
+        (common.control_plane.is_some(), "`controlPlane`"),
     ];
     let keys: Vec<&str> = keys
         .into_iter()

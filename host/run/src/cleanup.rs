@@ -108,6 +108,18 @@ pub(super) fn clean_up(active: &mut ActiveRun<impl Measurement>, live: &LiveView
         }
     }
     let mut outcome = measurement.delete_runners(run, live);
+    if run.target.control_plane().is_some() {
+        // The objects and nodes are discarded with the control plane, which the runners do not know.
+        if let Some(report) = report {
+            report.findings.retain(|finding| {
+                !matches!(
+                    &FindingCode(&finding.code),
+                    code::CLEANUP_REMAINING | code::CLEANUP_UNTRACKED
+                )
+            });
+        }
+        return;
+    }
     outcome.add(label_upserts(run).unwrap_or_else(|error| run.failed_cleanup(&error)));
     let loads = LoadObjects {
         // Runners use it too, unless it is the default.

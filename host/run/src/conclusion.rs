@@ -18,7 +18,7 @@ use kperf_results::{
 use super::{
     Invocation, Measured, Run, evaluate_thresholds,
     job::RunOutcome,
-    server_warnings,
+    local_control_plane, server_warnings,
     workload::{ActiveRun, Measurement, RunState},
 };
 use crate::output::{live_progress::LiveView, run_exporters::Exporters};
@@ -128,6 +128,8 @@ impl Run {
         let mut report = measured.report;
         let inputs = &ConclusionInputs {
             missing: measured.missing,
+            unreachable: (self.target.control_plane())
+                .and_then(|plane| local_control_plane::describe_crash(plane)),
             has_leftovers,
             ..ConclusionInputs::default()
         };

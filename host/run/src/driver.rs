@@ -47,14 +47,22 @@ pub fn run<W: Preflight + Workload>(
         .supervisor
         .is_none()
         .then(|| EarlyExit::allow(invocation));
-    let target = check(&mut plans, &choice, &stop, invocation, &live);
-    // Invalid input and a lack of consent leave the files of an earlier run unchanged.
-    if matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
-        tracked.keep();
-    } else {
-        tracked.replace();
+    let mut stops = Vec::from_iter(plans.iter().map(|(job, _)| job.stop.clone()));
+    stops.push(stop.clone());
+    let stages = || {
+        let target = check(&mut plans, &choice, &stop, invocation, &live);
+        // Invalid input and a lack of consent leave the files of an earlier run unchanged.
+        if matches!(&target, Err(error) if matches!(error.exit, Exit::Usage | Exit::Interrupted)) {
+            tracked.keep();
+        } else {
+            tracked.replace();
+        }
+        execute(plans, &target?, live)
+    };
+    match choice.control_plane() {
+        Some(control_plane) => control_plane.supervise(&stops, stages),
+        None => stages(),
     }
-    execute(plans, &target?, live)
 }
 
 /// The preview of runs that will be executed.

@@ -1,6 +1,7 @@
 //! A job: the settings of a run, parsed, validated and loaded before the first request.
 
 use std::{
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -75,6 +76,8 @@ pub struct Job {
     pub thresholds: Vec<ThresholdSpec>,
     pub failure_limit: FailureLimit,
     pub outputs: Vec<ExportTarget>,
+    /// Receives the logs of local programs. Without it, they are [kept](super::logs::keep) only after a failure.
+    pub log_directory: Option<PathBuf>,
     /// Always true for a run with an output on stdout.
     pub summary_on_stderr: bool,
     /// Whether the caller gets the report, instead of the summary and the outputs.
@@ -149,6 +152,7 @@ impl Job {
             thresholds: Vec::new(),
             failure_limit: FailureLimit::Off,
             outputs: Vec::new(),
+            log_directory: None,
             summary_on_stderr: false,
             returns_report: false,
             measured: Vec::new(),

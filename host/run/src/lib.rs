@@ -18,6 +18,8 @@ mod invocation;
 pub mod job;
 pub mod leftovers;
 mod live_thresholds;
+pub mod local_control_plane;
+pub mod logs;
 mod measurement;
 mod observation;
 pub mod output;

@@ -160,7 +160,9 @@ fn check_setup_permissions(cluster: &RunTarget, required: &Intents) -> Result<()
 }
 
 fn describe_cleanup(job: &Job) -> &'static str {
-    if job.cleanup.keep {
+    if job.target.control_plane().is_some() {
+        "cleanup: discard the local control plane with all its objects"
+    } else if job.cleanup.keep {
         "cleanup: skipped (--keep), so the objects that the run creates remain"
     } else if job.deletes_load_objects {
         "cleanup: delete the objects that the run and its loads create; --keep skips the cleanup"
@@ -170,7 +172,7 @@ fn describe_cleanup(job: &Job) -> &'static str {
     }
 }
 
-/// Returns the cluster that a dry run queries, or `None` for the simulator and if the user has no current context.
+/// Returns the cluster that a dry run queries, or `None` for a disposable target and if the user has no current context.
 /// A target that cannot be used is an error, as in a real run.
 pub fn dry_run_cluster(job: &Job) -> Result<Option<RunTarget>, ExitError> {
     let TargetChoice::Cluster(cluster) = &job.target else {

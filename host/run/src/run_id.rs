@@ -49,7 +49,7 @@ pub fn from_server_clock(target: &RunTarget) -> String {
 
 /// Like [`from_server_clock`], but returns the instant until which the run must wait.
 pub(super) fn reserve(target: &RunTarget) -> (String, Instant) {
-    if target.in_process_server() {
+    if target.is_disposable() {
         return (generate(), Instant::now());
     }
     let id = match read_server_clock(target) {

@@ -1,20 +1,23 @@
-//! The target of a run: a cluster, or the in-process simulator.
+//! The target of a run: a cluster, the in-process simulator, or a local control plane.
 
 use std::{path::PathBuf, sync::Arc};
 
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::{LoadedTarget, TargetSource, api::Cluster};
 use kperf_engine::config::Target;
+use kperf_launcher::ControlPlane;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
-    exit_code::{Exit, ExitError, OrExit as _},
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
     shutdown::Shutdown,
     terminal::print_message,
 };
 use kperf_sim::{Sim, SimConfig};
 
 pub use super::protected_contexts::FLAG as ALLOW_PROTECTED_FLAG;
-use super::{Invocation, consent::Consent, protected_contexts};
+use super::{
+    Invocation, consent::Consent, local_control_plane::ControlPlaneChoice, protected_contexts,
+};
 
 /// The target as selected by the user's flags.
 #[derive(Clone, Debug)]
@@ -22,6 +25,8 @@ pub enum TargetChoice {
     Cluster(ClusterChoice),
     /// The simulator, started for this run.
     Sim(Box<SimConfig>),
+    /// A real control plane, started for this run.
+    ControlPlane(Box<ControlPlaneChoice>),
 }
 
 #[derive(Clone, Debug)]
@@ -35,11 +40,23 @@ pub struct ClusterChoice {
 }
 
 impl TargetChoice {
-    /// A simulator that is started for the run has nobody's objects.
+    /// Whether the target is started for the run, so that its objects end with it.
+    pub fn is_disposable(&self) -> bool {
+        !matches!(self, Self::Cluster(_))
+    }
+
+    pub fn control_plane(&self) -> Option<&ControlPlaneChoice> {
+        match self {
+            Self::ControlPlane(choice) => Some(choice),
+            _ => None,
+        }
+    }
+
+    /// A disposable target has nobody's objects.
     pub fn consent(&self) -> Consent {
         match self {
             Self::Cluster(cluster) => cluster.consent,
-            Self::Sim(_) => Consent::Given,
+            Self::Sim(_) | Self::ControlPlane(_) => Consent::Given,
         }
     }
 
@@ -96,6 +113,7 @@ pub struct RunTarget {
     pub shutdown: Shutdown,
     /// The simulator stops when the last clone is dropped.
     sim: Option<Arc<Sim>>,
+    control_plane: Option<Arc<ControlPlane>>,
 }
 
 impl RunTarget {
@@ -118,6 +136,16 @@ impl RunTarget {
     pub fn in_process_server(&self) -> bool {
         self.sim.is_some()
     }
+
+    pub fn control_plane(&self) -> Option<&Arc<ControlPlane>> {
+        self.control_plane.as_ref()
+    }
+
+    /// Whether the target was started for the run, so that its objects end with it.
+    #[must_use]
+    pub fn is_disposable(&self) -> bool {
+        self.sim.is_some() || self.control_plane.is_some()
+    }
 }
 
 pub struct ClusterConnection {
@@ -135,6 +163,11 @@ impl ClusterConnection {
         runtime: BlockingRuntime,
         invocation: &Invocation,
     ) -> Result<Self, ExitError> {
+        if choice.control_plane().is_some() {
+            bail_usage!(
+                "--control-plane exists only for the duration of a run, and this command needs a cluster that lasts; select one with --context or --kubeconfig"
+            );
+        }
         let resolved = resolve(choice, invocation)?;
         let cluster = resolved.cluster(&runtime).or_exit(Exit::Target)?;
         Ok(Self {
@@ -172,14 +205,18 @@ pub fn kubeconfig_files(choice: Option<&TargetChoice>) -> Vec<PathBuf> {
     files
 }
 
-/// Reads the kubeconfig and credentials, or starts the simulator. This is the only way to reach a cluster, so every
+/// Reads the kubeconfig and credentials, or starts the target. This is the only way to reach a cluster, so every
 /// command rejects a protected context and prints its target before the first request.
 pub fn resolve(choice: &TargetChoice, invocation: &Invocation) -> Result<RunTarget, ExitError> {
-    let (loaded, sim) = match choice {
-        TargetChoice::Cluster(cluster) => (load_and_announce(cluster, invocation)?, None),
+    let (loaded, sim, control_plane) = match choice {
+        TargetChoice::Cluster(cluster) => (load_and_announce(cluster, invocation)?, None, None),
         TargetChoice::Sim(config) => {
             let (loaded, sim) = start_simulator(config).or_exit(Exit::Target)?;
-            (loaded, Some(Arc::new(sim)))
+            (loaded, Some(Arc::new(sim)), None)
+        }
+        TargetChoice::ControlPlane(choice) => {
+            let (loaded, plane) = choice.open(invocation)?;
+            (loaded, None, Some(plane))
         }
     };
     let is_simulator = sim.is_some() || loaded.context() == Some(SIMULATOR_CONTEXT);
@@ -190,6 +227,9 @@ pub fn resolve(choice: &TargetChoice, invocation: &Invocation) -> Result<RunTarg
         resolved.description = "the simulator in this process".to_owned();
         resolved.warnings.clear();
     }
+    if control_plane.is_some() {
+        resolved.description = "the local control plane".to_owned();
+    }
     Ok(RunTarget {
         is_simulator,
         server: resolved.target,
@@ -198,6 +238,7 @@ pub fn resolve(choice: &TargetChoice, invocation: &Invocation) -> Result<RunTarg
         config: resolved.config,
         shutdown: invocation.shutdown.clone(),
         sim,
+        control_plane,
     })
 }
 

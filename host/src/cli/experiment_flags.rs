@@ -25,8 +25,8 @@ use super::{Cli, TargetArgs, rewrite_args::normalise_args, table_flags::TableArg
 pub struct ExperimentArgs {
     /// Run once for each value, and print a table.
     ///
-    /// NAME is a variable, a key as for --set, a load flag such as `rate` or `contentType`, or `context`. Write values
-    /// that contain commas as a JSON list. Every combination of several --vary is a variant. Replaces the file's values
+    /// NAME is a variable, a key as for --set, a load flag such as `rate` or `contentType`, `context` or
+    /// `control-plane`. Write values that contain commas as a JSON list. Every combination of several --vary is a variant. Replaces the file's values
     /// of NAME. Repeatable.
     #[arg(long, value_name = "NAME=A,B", value_parser = parse_factor)]
     pub vary: Vec<FactorSpec>,
@@ -195,6 +195,7 @@ impl<A: Args + Clone> kperf_experiment::CommandLine for CommandLine<'_, A> {
             target.in_cluster,
             target.server.is_some(),
             target.sim.is_some(),
+            target.control_plane.is_some(),
         ];
         let request = (self.to_request)(&args)?;
         if request.mode != Mode::Validate {

@@ -53,6 +53,7 @@ const HINTS: &[(&[&str], &str, &str)] = &[
     (&["as"], "conns", "set `as: USER` in a spec of a load profile"),
     (&["all", "A", "all-namespaces", "dry-run"], "collection", "'--list' lists the runs that have leftover objects; '--run ID' cleans up one of them"),
     (&["cleanup-timeout"], "collection", "'--timeout TIME' limits the duration of the cleanup"),
+    (&["envtest", "kwok", "kwokctl", "kind"], "control-plane", "'--control-plane' starts a real etcd and kube-apiserver for the run"),
     (&["y", "force"], "yes", "'--yes' skips the confirmation"),
     (&["no-color", "no-tui", "no-progress", "quiet"], "plain", "'--plain' disables colours and progress bars"),
 ];

@@ -44,6 +44,15 @@ pub fn normalise_args(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsSt
             out.push(joined);
             continue;
         }
+        if argument == "--control-plane"
+            && let Some((_, directory)) = remaining
+                .next_if(|(_, next)| std::path::Path::new(next).join("kube-apiserver").exists())
+        {
+            let mut joined = OsString::from("--control-plane=");
+            joined.push(directory);
+            out.push(joined);
+            continue;
+        }
         let takes_number = is_kperf_command || command.is_none_or(|command| index < command);
         let level_text = match argument.to_str() {
             Some("-v") if takes_number => remaining

@@ -119,6 +119,7 @@ impl CommonArgs {
             deletes_load_objects: self.cleanup.cleanup,
             labels: self.labels.parse()?,
             outputs: self.output.to_selection(),
+            log_directory: None,
             summary_on_stderr: false,
             grants: self.grants.grants.clone(),
             enforces_baseline: self.grants.pod_security_baseline,

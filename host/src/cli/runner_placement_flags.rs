@@ -85,6 +85,9 @@ impl RunnersArgs {
             Some(_) if target.sim.is_some() => Some(
                 "--runner-image cannot be used with --sim: the simulator does not run pods; use --local instead",
             ),
+            Some(_) if target.control_plane.is_some() => Some(
+                "--runner-image cannot be used with --control-plane: the local control plane does not run pods; use --local instead",
+            ),
             _ => None,
         }
     }

@@ -17,6 +17,7 @@ use kperf_process::{
 };
 use kperf_run::{
     consent::Consent,
+    local_control_plane::ControlPlaneChoice,
     target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
 };
 use kperf_workloads::runner_group::LocalTarget;
@@ -24,10 +25,22 @@ use kperf_workloads::runner_group::LocalTarget;
 use crate::cli::sim;
 
 /// Target flags that conflict with the `--server` options.
-const SERVER_CONFLICTS: [&str; 4] = ["kubeconfig", "context", "in_cluster", "sim"];
+const SERVER_CONFLICTS: [&str; 5] = [
+    "kubeconfig",
+    "context",
+    "in_cluster",
+    "sim",
+    "control_plane",
+];
 
 /// Target flags that conflict with the `--sim` options.
-const SIM_CONFLICTS: [&str; 4] = ["kubeconfig", "context", "in_cluster", "server"];
+const SIM_CONFLICTS: [&str; 5] = [
+    "kubeconfig",
+    "context",
+    "in_cluster",
+    "server",
+    "control_plane",
+];
 
 /// The target API server.
 #[derive(Clone, Debug, Default, Args)]
@@ -107,9 +120,25 @@ pub struct TargetArgs {
     /// Faults to inject with --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
     #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = SIM_CONFLICTS, hide_short_help = true)]
     pub sim_faults: Option<String>,
+    /// Run against a new etcd and kube-apiserver on this machine.
+    ///
+    /// The programs are taken from DIR, or else from $KUBEBUILDER_ASSETS, the store of setup-envtest or $PATH.
+    /// kube-controller-manager and kube-scheduler start too if they are in the same place. Each run gets a new control
+    /// plane, which is discarded afterwards.
+    #[arg(
+        long,
+        value_name = "DIR",
+        num_args = 0..=1,
+        require_equals = true,
+        default_missing_value = "",
+        value_parser = OsStringValueParser::new().map(PathBuf::from),
+        conflicts_with_all = ["kubeconfig", "context", "in_cluster", "server", "sim"]
+    )]
+    pub control_plane: Option<PathBuf>,
     /// Let the run modify and delete existing objects, without a question.
     ///
-    /// Without this flag, such a run asks on a terminal, and otherwise exits with 2. --sim and kperf's commands never ask.
+    /// Without this flag, such a run asks on a terminal, and otherwise exits with 2. --sim, --control-plane and kperf's
+    /// commands never ask.
     #[arg(long, hide_short_help = true)]
     pub yes: bool,
     /// Use the context even if it matches a glob in $KPERF_PROTECTED_CONTEXTS (comma-separated).
@@ -125,6 +154,7 @@ impl TargetArgs {
             || self.in_cluster
             || self.server.is_some()
             || self.sim.is_some()
+            || self.control_plane.is_some()
     }
 
     /// Returns the selected target. Warns once if a token was passed on the command line.
@@ -200,6 +230,12 @@ impl TargetArgs {
             let faults = self.sim_faults.as_deref().unwrap_or_default();
             let config = sim::parse_config(("--sim", objects), ("--sim-faults", faults))?;
             return Ok(TargetChoice::Sim(Box::new(config)));
+        }
+        if let Some(directory) = &self.control_plane {
+            let directory = Some(directory.clone()).filter(|directory| !is_empty(directory));
+            return Ok(TargetChoice::ControlPlane(Box::new(
+                ControlPlaneChoice::new(directory),
+            )));
         }
         Ok(TargetChoice::Cluster(ClusterChoice {
             source: self.source(env_token)?,

@@ -16,7 +16,7 @@ use kperf_monitoring::server_metrics::ServerMetrics;
 use kperf_plan::Input;
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
-    exit_code::{Exit, ExitError, OrExit as _},
+    exit_code::{Exit, ExitError, OrExit as _, bail_usage},
 };
 use kperf_run::{
     FinishedRun, Invocation,
@@ -39,6 +39,11 @@ use crate::cli::{
 };
 
 pub fn run(args: &WarmupArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
+    if args.target.control_plane.is_some() {
+        bail_usage!(
+            "--control-plane needs no warm-up, because a local control plane does not scale; select a managed cluster"
+        );
+    }
     let start = Instant::now();
     let runners = args
         .runners_at

@@ -53,6 +53,8 @@ pub struct PoolOptions {
     pub burst: u32,
     /// Timeout for all nodes to become ready, or to be deleted.
     pub timeout: Duration,
+    /// Whether a KWOK outside the cluster manages all nodes, so that the pool needs no controllers.
+    pub has_external_kwok: bool,
 }
 
 impl Default for PoolOptions {
@@ -62,6 +64,7 @@ impl Default for PoolOptions {
             rate_per_sec: 100.0,
             burst: 10,
             timeout: Duration::from_secs(1800),
+            has_external_kwok: false,
         }
     }
 }

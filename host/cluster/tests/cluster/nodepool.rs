@@ -20,6 +20,7 @@ fn options() -> PoolOptions {
         rate_per_sec: 0.0,
         burst: 0,
         timeout: Duration::from_secs(30),
+        ..PoolOptions::default()
     }
 }
 

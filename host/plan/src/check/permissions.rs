@@ -41,6 +41,13 @@ impl Permissions {
         scale: f64,
         invocation: &Invocation,
     ) -> Result<Self, ExitError> {
+        // The run's user administers a local control plane, which does not exist yet.
+        if target.control_plane().is_some() {
+            return Ok(Self {
+                namespace: namespace.map(str::to_owned),
+                write_denial: None,
+            });
+        }
         let runtime = BlockingRuntime::new().or_exit(Exit::Failure)?;
         let ClusterConnection {
             cluster,

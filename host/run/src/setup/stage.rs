@@ -22,7 +22,7 @@ pub(crate) fn set_up(
     let has_setup = run.job.setup.namespace().is_some();
     let deletes_load_objects = measurement.load_objects(run).is_deletion_requested;
     if has_setup || measurement.creates_objects() || deletes_load_objects {
-        let outlives_process = !run.target.in_process_server();
+        let outlives_process = !run.target.is_disposable();
         active.cleanup_guard = Some(CleanupGuard {
             _leftover_warning: outlives_process.then(|| run.report_leftovers_on_exit()),
         });
@@ -36,7 +36,8 @@ pub(crate) fn set_up(
         server_warnings::print_pending(&run.job.invocation, live);
         let containers = run.session()?.gate().load_objects().containers.clone();
         run.job.containers = containers;
-    } else if deletes_load_objects && !measurement.creates_objects() {
+    } else if deletes_load_objects && !measurement.creates_objects() && !run.target.is_disposable()
+    {
         // After a SIGKILL, the log is the only source of the ID. A benchmark prints it anyway.
         live.print_message(&format!(
             "run {}: the load's objects are deleted at the end",
@@ -50,7 +51,10 @@ pub(crate) fn set_up(
 impl Run {
     /// Warns if Kubernetes will be unable to delete the run's namespaces. Later requests report an unusable target.
     fn warn_about_unavailable_apis(&self, live: &LiveView) {
-        if self.job.setup.existing_namespace().is_some() || self.has_own_simulator() {
+        if self.job.setup.existing_namespace().is_some()
+            || self.has_own_simulator()
+            || self.target.is_disposable()
+        {
             return;
         }
         let (Ok(session), Ok(runtime)) = (self.session(), self.runtime()) else {

@@ -17,6 +17,7 @@ use kperf_cluster::{
     provisioning::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
 use kperf_engine::StopSignal;
+use kperf_launcher::{Component, ControlPlane};
 use kperf_run::{
     Run,
     cleanup::{CleanupOptions, CleanupOutcome},
@@ -74,6 +75,22 @@ fn pool_error_to_failure(error: PoolError) -> Failure {
     }
 }
 
+/// Does nothing if kwok is running.
+async fn start_kwok(plane: &Arc<ControlPlane>, stop: &StopSignal) -> Result<(), Failure> {
+    let (plane, cancellation) = (Arc::clone(plane), stop.clone());
+    let start = move || plane.start_components(&[Component::Kwok], &|| cancellation.is_stopped());
+    let started = tokio::task::spawn_blocking(start).await;
+    started
+        .unwrap_or_else(|error| Err(error.into()))
+        .map_err(|error| match stop.is_stopped() {
+            true => interrupted(),
+            false => failure(
+                "invalid-config",
+                format!("virtual nodes need kwok: {error:#}"),
+            ),
+        })
+}
+
 pub(super) struct VirtualNodes {
     session: Arc<Session>,
     progress: Arc<ProgressDisplay>,
@@ -82,6 +99,8 @@ pub(super) struct VirtualNodes {
     placement: PoolPlacement,
     cleanup: CleanupOptions,
     targets_simulator: bool,
+    /// No pod can run kwok there, so the control plane starts it as a local program.
+    control_plane: Option<Arc<ControlPlane>>,
     /// The names of the pools that the run has added.
     pools: Mutex<Vec<String>>,
     tolerations: eks::RemovedTolerations,
@@ -97,6 +116,7 @@ impl VirtualNodes {
             placement: shared.benchmark.pools.clone(),
             cleanup: run.job.cleanup,
             targets_simulator: run.has_own_simulator(),
+            control_plane: run.target.control_plane().cloned(),
             pools: Mutex::default(),
             tolerations: eks::RemovedTolerations::default(),
         }
@@ -129,12 +149,15 @@ impl VirtualNodes {
             ..PoolSpec::new(pool.name)
         };
         spec.validate().map_err(pool_error_to_failure)?;
-        if !self.targets_simulator {
+        if let Some(plane) = &self.control_plane {
+            start_kwok(plane, self.session.stop()).await?;
+        } else if !self.targets_simulator {
             let warning = nodepool::side_effects_warning(spec.nodes.into());
             tracing::warn!("node pool {}: {warning}", spec.name);
         }
         let options = PoolOptions {
             timeout: placement.timeout,
+            has_external_kwok: self.control_plane.is_some(),
             ..PoolOptions::default()
         };
         let (run, stop) = (self.session.run(), self.session.stop());

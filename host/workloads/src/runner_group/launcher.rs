@@ -95,7 +95,8 @@ impl Launcher {
 
     /// Returns an ID with the server's time. An invalid target is reported later, after the errors in the files.
     pub fn launch_id(&self, target: &TargetChoice, invocation: &Invocation) -> String {
-        let creates_objects = self.mode == Mode::Execute && !self.is_simulator();
+        let creates_objects =
+            self.mode == Mode::Execute && !self.is_simulator() && !target.is_disposable();
         let target = creates_objects.then(|| target::resolve(target, invocation).ok());
         target
             .flatten()

@@ -14,6 +14,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use kperf_cluster::TargetSource;
 use kperf_engine::StopSignal;
+use kperf_launcher::StateDirectory;
 use kperf_pods::{DirectoryStore, PodState, Store, runner_group::Plan};
 use kperf_process::{
     atomic_file::write_private,
@@ -51,14 +52,16 @@ pub struct LocalTarget {
     choice: TargetChoice,
     /// The simulator, and the directory with its kubeconfig.
     sim: Option<(Sim, TempDir)>,
+    /// Receives the kubeconfig of a local control plane, once that has started.
+    _directory: Option<StateDirectory>,
 }
 
 impl LocalTarget {
     /// `arguments` and `environment` select `choice` in the runners. If `choice` is a simulator, one simulator is
     /// started for all runners.
     pub fn new(
-        choice: TargetChoice,
-        arguments: Vec<OsString>,
+        mut choice: TargetChoice,
+        mut arguments: Vec<OsString>,
         environment: Vec<(&'static str, OsString)>,
     ) -> Result<Self, ExitError> {
         if let TargetChoice::Sim(config) = &choice {
@@ -90,9 +93,22 @@ impl LocalTarget {
                     consent: Consent::Given,
                 }),
                 sim: Some((sim, directory)),
+                _directory: None,
             });
         }
+        let mut directory = None;
+        if let TargetChoice::ControlPlane(control_plane) = &mut choice {
+            let created = directory.insert(StateDirectory::create().or_exit(Exit::Failure)?);
+            let kubeconfig = created.path().join("kubeconfig");
+            arguments = vec![
+                "--kubeconfig".into(),
+                kubeconfig.clone().into(),
+                ALLOW_PROTECTED_FLAG.into(),
+            ];
+            control_plane.kubeconfig_file = Some(kubeconfig);
+        }
         Ok(Self {
+            _directory: directory,
             arguments,
             environment,
             choice,

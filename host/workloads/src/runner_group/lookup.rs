@@ -24,6 +24,11 @@ pub fn connect(
     invocation: &Invocation,
 ) -> Result<ClusterConnection, ExitError> {
     reject_simulator(target)?;
+    if target.control_plane().is_some() {
+        bail_usage!(
+            "the local control plane does not run pods; use --control-plane with `kperf-host rg run --local N`"
+        );
+    }
     ClusterConnection::open(
         target,
         BlockingRuntime::with_threads(2).or_exit(Exit::Failure)?,

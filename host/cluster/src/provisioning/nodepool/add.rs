@@ -107,9 +107,11 @@ impl<'a> PoolCreation<'a> {
     async fn run(&self) -> Result<AddSummary, PoolError> {
         let existed = self.check_conflicts().await?;
         self.ensure_shared_objects().await?;
-        self.apply_controllers().await?;
         let existing = self.poll_nodes().await?.present.len();
-        self.create_initial_nodes().await?;
+        if !self.options.has_external_kwok {
+            self.apply_controllers().await?;
+            self.create_initial_nodes().await?;
+        }
         let mut created = 0;
         let mut is_retry = false;
         // A cloud provider may delete unknown nodes before they are ready, and may do so repeatedly. Such nodes are

@@ -33,6 +33,10 @@ impl Targets {
         benchmark: &Benchmark,
         live: &LiveView,
     ) -> Result<Self, ExitError> {
+        // A new control plane has no objects to preview, and a dry run starts no program.
+        if job.target.control_plane().is_some() {
+            return Self::simulator(job);
+        }
         let is_implicit =
             matches!(&job.target, TargetChoice::Cluster(cluster) if cluster.is_implicit);
         if !is_implicit {

@@ -1,0 +1,124 @@
+//! Combines `--control-plane` with the key `controlPlane`.
+
+use std::path::{self, Path};
+
+use kperf_input::common_keys::{
+    CommonKeys,
+    control_plane::{ControlPlaneSpec, KEY},
+};
+use kperf_launcher::{Component, Programs};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
+use kperf_run::{local_control_plane::ControlPlaneChoice, target::TargetChoice};
+use kperf_runtime::Plugin;
+
+use super::{Mode, Resolver, Warning, input_file::PluginInput};
+
+impl Resolver<'_> {
+    /// Lets `--set` and `--vary` configure the control plane of a plugin whose file has no common keys.
+    pub(super) fn take_control_plane_overrides(
+        &mut self,
+        plugin: &Plugin,
+        input: &mut PluginInput,
+    ) -> Result<(), ExitError> {
+        let manifest = plugin.manifest();
+        if manifest.declarations.common_keys.is_some()
+            || !manifest.config_schema["properties"][KEY].is_null()
+        {
+            return Ok(());
+        }
+        let mut overrides = self.request.parameters.sets.clone();
+        overrides.0.retain(|item| item.key() == KEY);
+        // The format of the file may have put a prefix before the path.
+        (input.overrides.0)
+            .retain(|item| !overrides.0.iter().any(|own| item.path.ends_with(&own.path)));
+        self.control_plane = ControlPlaneSpec::from_overrides(&overrides).or_exit(Exit::Usage)?;
+        Ok(())
+    }
+
+    /// Returns the target of a run whose file has these keys.
+    pub(super) fn target(&mut self, common: &CommonKeys) -> Result<TargetChoice, ExitError> {
+        let request = self.request;
+        let spec = self.control_plane.take().or(common.control_plane.clone());
+        let mut choice = match (&spec, request.target()) {
+            (_, Ok(TargetChoice::ControlPlane(choice))) => choice,
+            (None, target) => return target,
+            // `validate` has no target flags.
+            (Some(_), _) if request.mode == Mode::Validate => Box::default(),
+            (Some(_), _) => {
+                let message = "this key configures a local control plane; add --control-plane, or remove the key with --set controlPlane=null";
+                bail_usage!("{}", common.problem(KEY, message))
+            }
+        };
+        choice.spec = spec.unwrap_or_default();
+        choice.log_directory.clone_from(&request.log_directory);
+        let file = request.input.file().filter(|file| file.is_file());
+        choice.working_directory = file
+            .and_then(|file| path::absolute(file).ok())
+            .and_then(|file| file.parent().map(Path::to_owned));
+        if request.mode != Mode::Validate {
+            self.check_allowed_flags(&choice, common)?;
+            find_programs(&mut choice, common)?;
+        }
+        if request.cleanup.keep {
+            let message =
+                "--keep has no effect: the local control plane is discarded with all its objects";
+            (self.warn)(Warning::Ignored(message.to_owned()));
+        }
+        Ok(TargetChoice::ControlPlane(choice))
+    }
+
+    /// A flag can make a component read or write any file of the user, or contact any host.
+    fn check_allowed_flags(
+        &self,
+        choice: &ControlPlaneChoice,
+        common: &CommonKeys,
+    ) -> Result<(), ExitError> {
+        let allowed = &self.request.allowed_programs;
+        for (component, settings) in &choice.spec.components {
+            if !settings.flags.is_empty() && !allowed.iter().any(|name| name == component.program())
+            {
+                let message = format!(
+                    "flags can make {component} read and write your files; to allow them, add --allow {component}"
+                );
+                bail_usage!(
+                    "{}",
+                    common.problem(&format!("{}.flags", settings.path), message)
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// The programs that a benchmark may run. The permission for a component's flags does not extend to plugins.
+    pub(super) fn programs_allowed_for_plugins(&self) -> Vec<String> {
+        let mut allowed = self.request.allowed_programs.clone();
+        if matches!(
+            self.request.target.choice,
+            Ok(TargetChoice::ControlPlane(_))
+        ) {
+            allowed.retain(|name| {
+                Component::ALL
+                    .iter()
+                    .all(|component| component.program() != name)
+            });
+        }
+        allowed
+    }
+}
+
+fn find_programs(choice: &mut ControlPlaneChoice, common: &CommonKeys) -> Result<(), ExitError> {
+    let programs = Programs::find(choice.directory.as_deref())
+        .map_err(|error| error.context("--control-plane"))
+        .or_exit(Exit::Usage)?;
+    choice.programs = Some(programs.clone());
+    for component in choice.components() {
+        if let Err(error) = programs.require(component) {
+            let path = match choice.spec.components.get(&component) {
+                Some(settings) => settings.path.clone(),
+                None => format!("{KEY}.nodes"),
+            };
+            bail_usage!("{}", common.problem(&path, error.to_string()));
+        }
+    }
+    Ok(())
+}
