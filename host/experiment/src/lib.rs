@@ -251,12 +251,12 @@ impl<'a> Experiment<'a> {
         let tracked = (self.base.mode == Mode::Execute).then(|| {
             earlier_reports::track(
                 invocation,
+                loading,
                 outputs
                     .iter()
                     .chain(&self.outputs_of_new_runs(&run_outputs)),
             )
         });
-        drop(loading);
         // A part of a split number, such as `000`, may be the invalid value.
         let mut validated = self
             .validate(&mut |warning| live.warn(warning))

@@ -335,7 +335,7 @@ impl<'a> Resolver<'a> {
         }
         // An experiment records the failures of its runs itself.
         if request.mode == Mode::Execute && !request.is_in_experiment {
-            earlier_reports::track(&request.invocation, &outputs);
+            earlier_reports::track(&request.invocation, None, &outputs);
         }
         let prometheus = request.prometheus.clone().map(|config| {
             PrometheusSource::new(config, request.queries_file.as_deref(), &mut self.plugins)

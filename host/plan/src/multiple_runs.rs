@@ -32,8 +32,7 @@ pub(super) fn run(
         let empty_logs = remove_empty_logs(&mut runs);
         // A run that is skipped must not keep the report of an earlier command.
         let outputs = [outputs_of(&empty_logs)?, outputs_of(&runs)?].concat();
-        let tracked = earlier_reports::track(invocation, &outputs);
-        drop(loading.take());
+        let tracked = earlier_reports::track(invocation, loading.take(), &outputs);
         // The files of later runs must not count as files of the first run.
         let (checked, _) = invocation
             .plugins

@@ -144,10 +144,10 @@ impl GroupRequest {
         if writes_outputs {
             earlier_reports::track(
                 invocation,
+                loading,
                 inputs.iter().flat_map(|(_, _, _, job)| &job.outputs),
             );
         }
-        drop(loading);
         let launch_id = launcher.launch_id(&target, invocation);
         let mut groups = Vec::with_capacity(inputs.len());
         for (uri, name, file, mut job) in inputs {
@@ -209,7 +209,12 @@ impl GroupRequest {
             jobs.push((group, job));
         }
         // Until the groups are found, an earlier file may be the only copy of their results.
-        earlier_reports::track(invocation, jobs.iter().flat_map(|(_, job)| &job.outputs)).replace();
+        earlier_reports::track(
+            invocation,
+            None,
+            jobs.iter().flat_map(|(_, job)| &job.outputs),
+        )
+        .replace();
         report_results(&connection.resolved, jobs, invocation, live)
     }
 

@@ -36,6 +36,7 @@ pub fn run<W: Preflight + Workload>(
     // An experiment stores no report for a run without results.
     let tracked = earlier_reports::track(
         invocation,
+        None,
         plans.iter().flat_map(|(job, _)| {
             let outputs = job.outputs.iter();
             outputs.filter(move |output| job.supervisor.is_none() || output.version().is_some())

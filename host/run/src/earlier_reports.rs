@@ -53,9 +53,9 @@ impl PendingOutputs {
     }
 }
 
-/// The seconds in which a command loads its input and its plugins. Drop this guard after [`track`].
+/// The seconds in which a command loads its input and its plugins. [`track`] ends them.
 ///
-/// A signal waits for the drop, because the input determines file names and Pushgateway groups. If the input does not
+/// A signal waits for their end, because the input determines file names and Pushgateway groups. If the input does not
 /// arrive in time, only the outputs that the command line determines are written.
 #[must_use]
 pub struct InputLoading {
@@ -89,12 +89,15 @@ impl InputLoading {
     }
 }
 
-/// Adds outputs that receive the result if the command ends without a report.
+/// Adds outputs that receive the result if the command ends without a report, and then ends the command's `loading`, if that
+/// is still in progress.
 pub fn track<'a, 'o>(
     invocation: &'a Invocation,
+    loading: Option<InputLoading>,
     targets: impl IntoIterator<Item = &'o ExportTarget>,
 ) -> TrackedOutputs<'a> {
     invocation.outputs.update(|outputs| outputs.track(targets));
+    drop(loading);
     TrackedOutputs(invocation)
 }
 

@@ -2,7 +2,11 @@
 //!
 //! An owner of a resource cleans up in its `Drop`, and holds an [`ExitHook`] that does the same after such a signal.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+};
 
 use kperf_process::terminal::print_message;
 use parking_lot::Mutex;
@@ -67,7 +71,8 @@ impl ExitHooks {
     pub(crate) fn run_from(&self, first_step: ExitStep) -> impl Drop {
         let mut registry = self.0.lock();
         for action in registry.actions.split_off(&(first_step, 0)).into_values() {
-            action();
+            // The panic hook has printed the message. The later steps must still run.
+            catch_unwind(AssertUnwindSafe(action)).ok();
         }
         registry
     }
@@ -102,7 +107,7 @@ mod tests {
 
     use super::*;
 
-    /// Registers hooks out of order, and returns the names of those that an exit runs.
+    /// Registers hooks out of order, including one that panics, and returns the names of those that an exit runs.
     fn run_from(first_step: ExitStep) -> Vec<&'static str> {
         let (hooks, (sender, receiver)) = (ExitHooks::default(), mpsc::channel());
         let action = |name| {
@@ -110,6 +115,7 @@ mod tests {
             move || sender.send(name).unwrap()
         };
         let _program = hooks.register(ExitStep::StopPrograms, action("program"));
+        let _failing = hooks.register(ExitStep::SaveResults, || panic!("deliberate test panic"));
         let _leftovers = hooks.register(ExitStep::ReportLeftovers, action("leftovers"));
         let results = hooks.register(ExitStep::SaveResults, action("replaced"));
         results.replace(action("results"));

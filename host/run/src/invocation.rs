@@ -39,6 +39,17 @@ pub struct Invocation {
 }
 
 impl Invocation {
+    /// Unlike the default, finds the user's installed plugins.
+    #[must_use]
+    pub fn from_environment() -> Self {
+        let warnings = WarningPrinter::default();
+        Self {
+            plugins: PluginLoader::from_environment(warnings.clone()),
+            warnings,
+            ..Self::default()
+        }
+    }
+
     /// Ends the command: writes what its outputs and the terminal still lack, and returns the exit code. Never returns
     /// if a signal is ending the process.
     #[must_use]
@@ -57,18 +68,5 @@ impl Invocation {
 impl fmt::Debug for Invocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Invocation").finish_non_exhaustive()
-    }
-}
-
-impl Invocation {
-    /// Unlike the default, finds the user's installed plugins.
-    #[must_use]
-    pub fn from_environment() -> Self {
-        let warnings = WarningPrinter::default();
-        Self {
-            plugins: PluginLoader::from_environment(warnings.clone()),
-            warnings,
-            ..Self::default()
-        }
     }
 }

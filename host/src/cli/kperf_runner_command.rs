@@ -80,8 +80,7 @@ pub fn run(
         destination: args.result.map_or(Destination::Stdout, Destination::File),
         facts: Vec::new(),
     }];
-    earlier_reports::track(invocation, &outputs);
-    drop(loading);
+    earlier_reports::track(invocation, loading, &outputs);
     let warn = &mut |warning: Warning| live.warn(warning);
     let mut plan = Resolver::new(&request, plugins, warn).resolve(None)?;
     plan.job.outputs = outputs;

@@ -58,7 +58,7 @@ pub fn run(args: &AuditArgs, invocation: &Invocation) -> Result<Exit, ExitError>
     };
     let outputs = output_flags::prepare(&args.output, &mut plugins)?;
     output_flags::protect_inputs(&outputs, inputs)?;
-    let tracked = earlier_reports::track(invocation, &outputs);
+    let tracked = earlier_reports::track(invocation, None, &outputs);
 
     let query_results = source
         .query_window(&window, &invocation.shutdown)

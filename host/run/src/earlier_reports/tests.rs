@@ -43,8 +43,11 @@ fn outcomes(signal_after: Option<Stage>) -> [Option<Outcome>; 2] {
     loading.track_selection(&selection, Vec::new());
     reach(Stage::Loading);
     let mut plugins = Plugins::new(&invocation.plugins).unwrap();
-    let tracked = track(&invocation, &selection.prepare(&mut plugins).unwrap());
-    drop(loading);
+    let tracked = track(
+        &invocation,
+        Some(loading),
+        &selection.prepare(&mut plugins).unwrap(),
+    );
     reach(Stage::Tracked);
     tracked.replace();
     reach(Stage::Replaced);

@@ -81,8 +81,7 @@ pub fn run(
     if !args.dry_run {
         check_writable(&args.output_directory).or_exit(Exit::Usage)?;
     }
-    let tracked = (!args.dry_run).then(|| earlier_reports::track(invocation, &outputs));
-    drop(loading);
+    let tracked = (!args.dry_run).then(|| earlier_reports::track(invocation, loading, &outputs));
     if args.target.sim.is_some() {
         bail_usage!(
             "--sim is not supported: the simulator does not run pods; use `kperf-host net run` to measure on this machine"

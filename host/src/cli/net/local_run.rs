@@ -47,9 +47,8 @@ pub fn run(args: &RunArgs, invocation: &Invocation, live: &LiveView) -> Result<E
     local_run::plan_workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let mut outputs = output_flags::prepare(&args.output, &mut plugins)?;
     super::result_output::name_benchmark(&mut outputs, &prepared.benchmark);
-    let tracked = earlier_reports::track(invocation, &outputs);
+    let tracked = earlier_reports::track(invocation, Some(loading), &outputs);
     check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
-    drop(loading);
     let stop = signals::new_stop(invocation);
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());

@@ -94,7 +94,7 @@ fn measure(
     if let Some(path) = &args.results {
         protect_inputs_from("--results", path, inputs)?;
     }
-    let tracked = earlier_reports::track(invocation, &outputs);
+    let tracked = earlier_reports::track(invocation, None, &outputs);
     earlier_reports::track_result_file(invocation, args.results.as_deref());
     result_output::check_results_writable(args.results.as_deref()).or_exit(Exit::Usage)?;
     let certificates = load_or_create_certificates(&args.tls, live)?;
