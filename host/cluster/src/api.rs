@@ -24,6 +24,7 @@ mod resource_path;
 pub(crate) mod retry;
 pub(crate) mod security_context;
 pub(crate) mod server_warnings;
+mod service_account_token;
 pub(crate) mod streaming;
 pub(crate) mod transport;
 pub mod typed_objects;

@@ -10,7 +10,7 @@ use kperf_process::{
     shutdown::Shutdown,
     terminal::{line_filter::LineFilter, slow_step::SlowStep},
 };
-use kperf_run::output::live_progress::LiveView;
+use kperf_run::{output::live_progress::LiveView, setup::program_checks};
 use kperf_text::flag;
 
 use super::{
@@ -111,6 +111,16 @@ impl Experiment<'_> {
         let plan = kperf_plan::resolve(&request, warn)?;
         checked.variable_facts.push(plan.job.variable_facts.clone());
         checked.settings.push(plan.job.settings.clone());
+        for program in plan.job.setup.programs().flat_map(program_checks::find) {
+            self.base.loader().opened_files().add_path(&program);
+        }
+        match (self.base.mode, variant.before.is_empty()) {
+            (Mode::Execute, true) => program_checks::check_startable(&plan.job),
+            // A command may build the programs.
+            (Mode::Execute, false) => program_checks::check_permitted(&plan.job),
+            _ => Ok(()),
+        }
+        .or_exit(Exit::Usage)?;
         let plan = plan.check(&self.columns, warn)?;
         checked.seconds.push(plan.seconds);
         checked.digests.push(plan.digest);

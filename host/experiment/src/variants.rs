@@ -464,9 +464,7 @@ impl Experiment<'_> {
         request.labels.extend(zip(names, variant.levels.clone()));
         // A third-party plugin must not get the programs that the user allowed for the commands.
         if !self.outline.runs_user_hooks {
-            request
-                .allowed_programs
-                .retain(|program| !self.programs.contains(program));
+            request.withheld_programs = self.programs.iter().cloned().collect();
         }
         Ok(request)
     }

@@ -18,7 +18,10 @@ use serde_json::{Map, Value};
 
 pub use self::{
     observe::{Components, OBSERVE_KEYS, read_component, substitute_run_scope},
-    setup_entry::{ManifestSource, Readiness, SETUP_KEYS, SetupEntry, SetupObjects},
+    setup_entry::{
+        ManifestSource, PprofSpec, ProgramReadiness, ProgramSpec, Readiness, SETUP_KEYS,
+        SetupEntry, SetupObjects, port_references,
+    },
     thresholds::THRESHOLD_KEYS,
 };
 use super::{
@@ -33,7 +36,7 @@ use crate::plugins::file_access::FileAccess;
 pub const COMMON_KEYS: &[Key] = keys! {
     /// Values for `$NAME` anywhere in the file. Override a value with `--set NAME=VALUE`.
     "variables": Map(&Any);
-    /// Objects that are created in order before the measurement, and deleted after it.
+    /// Objects that are created and programs that are started, in order, before the measurement. The cleanup removes them.
     "setup": List(&Mapping(SETUP_KEYS));
     /// Up to 32 components whose CPU, memory and metrics are recorded during the measurement.
     "observe": List(&AnyOf(&[Mapping(OBSERVE_KEYS), Mapping(observe::CONTROL_PLANE_KEYS), Enum(&[observe::CONTROL_PLANE])]));
@@ -83,11 +86,11 @@ impl CommonKeys {
         };
         let value = |key: &str| get_non_null(top, key).filter(|_| host_keys.contains(&key));
         Self {
+            setup: value("setup").map_or_else(Vec::new, |_| reader.setup(top, &variables)),
             variables: variables.values,
             unsubstituted: variables.file,
             settings: variables.settings,
             unknown_variables: variables.unknown,
-            setup: value("setup").map_or_else(Vec::new, |_| reader.setup(top)),
             observe: value("observe").cloned(),
             thresholds: reader.thresholds("", top),
             has_experiment: value(experiment::KEY).is_some(),
@@ -95,6 +98,11 @@ impl CommonKeys {
             control_plane: value(control_plane::KEY).and_then(|_| reader.control_plane_spec(top)),
             document: Some(Arc::new(document.clone())),
         }
+    }
+
+    /// The programs that the set-up starts, in order.
+    pub fn programs(&self) -> impl Iterator<Item = &ProgramSpec> {
+        self.setup.iter().filter_map(SetupEntry::program)
     }
 
     /// The variables as entries of the report's `environment`, without secrets.

@@ -131,6 +131,13 @@ impl Settings {
         });
     }
 
+    /// Returns whether a flag has set the value at `path`, or a collection that contains it.
+    pub(super) fn is_from_command_line(&self, path: &[String]) -> bool {
+        let mut assignments = self.assignments.iter();
+        let last = assignments.rfind(|assignment| path.starts_with(&assignment.path));
+        last.is_some_and(|last| matches!(last.origin, Origin::Set | Origin::Vary | Origin::Flag(_)))
+    }
+
     pub(super) fn set_file(&mut self, file: InputFile) {
         self.file = Arc::new(file);
     }

@@ -39,7 +39,12 @@ impl Resolver<'_> {
     pub(super) fn target(&mut self, common: &CommonKeys) -> Result<TargetChoice, ExitError> {
         let request = self.request;
         let spec = self.control_plane.take().or(common.control_plane.clone());
-        let mut choice = match (&spec, request.target()) {
+        // Even kperf's commands need consent to start a program, which kperf cannot do.
+        let target = match common.programs().next() {
+            Some(_) => request.selected_target(),
+            None => request.target(),
+        };
+        let mut choice = match (&spec, target) {
             (_, Ok(TargetChoice::ControlPlane(choice))) => choice,
             (None, target) => return target,
             // `validate` has no target flags.
@@ -92,6 +97,7 @@ impl Resolver<'_> {
     /// The programs that a benchmark may run. The permission for a component's flags does not extend to plugins.
     pub(super) fn programs_allowed_for_plugins(&self) -> Vec<String> {
         let mut allowed = self.request.allowed_programs.clone();
+        allowed.retain(|name| !self.request.withheld_programs.contains(name));
         if matches!(
             self.request.target.choice,
             Ok(TargetChoice::ControlPlane(_))

@@ -220,6 +220,10 @@ impl<'a> Resolver<'a> {
             benchmark.warnings_without_load = used
                 .without(Feature::Load)
                 .check_flags(&request.given_flags)?;
+            // A third-party plugin must not get the programs that the user allowed for the set-up, in any variant.
+            if plan.job.setup.starts_programs() && !benchmark.plugin.is_trusted() {
+                benchmark.allowed_programs.clear();
+            }
         }
         let messages = review.finish().or_exit(Exit::Usage)?;
         plan.job.input_warnings.extend(messages);
@@ -372,6 +376,7 @@ impl<'a> Resolver<'a> {
             variable_facts: common.variable_facts(files),
             settings: common.settings.clone(),
             setup,
+            allowed_programs: request.allowed_programs.clone(),
             cleanup: request.cleanup,
             deletes_load_objects: request.cleans_up_loads(None),
             server: request.server,

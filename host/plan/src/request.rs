@@ -79,6 +79,8 @@ pub struct RunRequest {
     pub enforces_baseline: bool,
     pub files: Option<PathBuf>,
     pub allowed_programs: Vec<String>,
+    /// Those of `allowed_programs` that no plugin may run.
+    pub withheld_programs: Vec<String>,
     pub allowed_urls: Vec<String>,
     pub plugin_memory_mib: Option<u64>,
 }
@@ -195,7 +197,7 @@ impl RunRequest {
         }
     }
 
-    fn selected_target(&self) -> Result<TargetChoice, ExitError> {
+    pub(super) fn selected_target(&self) -> Result<TargetChoice, ExitError> {
         // Local runners share a running simulator, whereas the flags alone would start a new one.
         if let Some(Placement::Local(local)) = &self.placement {
             return Ok(local.choice().clone());

@@ -312,6 +312,8 @@ fn used_features(launcher: &Launcher) -> UsedFeatures {
     let has_pods = matches!(launcher.site, Site::Cluster { .. });
     let mut used = UsedFeatures::default();
     used.record(Feature::Load, true);
+    // Any of the groups may start a program.
+    used.record(Feature::Programs, true);
     used.record(Feature::DefaultUserAgent, true);
     used.record(Feature::RunnerPods, has_pods);
     used.record(Feature::Namespace, has_pods);

@@ -13,7 +13,9 @@ use super::{Input, RunPlan, RunRequest, Workload, search};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Feature {
-    /// A benchmark or an experiment may run programs and get URLs.
+    /// A set-up, a benchmark or an experiment may run programs.
+    Programs,
+    /// A benchmark may get URLs.
     ExternalAccess,
     /// The command line names the plugin, instead of a file.
     NamedPlugin,
@@ -36,8 +38,13 @@ pub(super) enum Feature {
 /// The flags of each feature, and the reason why they have no effect without it. All other flags apply to every run.
 const FLAGS: &[(Feature, &str, &str)] = &[
     (
+        Feature::Programs,
+        "allow",
+        "this load test starts no program",
+    ),
+    (
         Feature::ExternalAccess,
-        "allow allow-url",
+        "allow-url",
         "it applies only to benchmarks, not to load tests",
     ),
     (
@@ -114,11 +121,12 @@ impl UsedFeatures {
         let is_experiment =
             request.is_in_experiment || sets.any(|item| item.path == [experiment::KEY]);
         used.record(Feature::ExternalAccess, is_experiment);
-        // The flags of its components need `--allow`.
         used.record(
-            Feature::ExternalAccess,
-            plan.job.target.control_plane().is_some(),
+            Feature::Programs,
+            is_experiment || plan.job.setup.starts_programs(),
         );
+        // The flags of its components need `--allow`.
+        used.record(Feature::Programs, plan.job.target.control_plane().is_some());
         match &plan.workload {
             Workload::Load(load) => {
                 used.record(Feature::Load, true);
@@ -155,6 +163,7 @@ impl UsedFeatures {
         let node_grant = Vec::from_iter("create:nodes".parse::<Grant>());
         let may_create_nodes = !benchmark.plugin.is_trusted()
             || job.access.policy.missing_grants(&node_grant).is_empty();
+        self.record(Feature::Programs, true);
         self.record(Feature::ExternalAccess, true);
         self.record(Feature::LocalPlugins, true);
         self.record(Feature::Load, sends_load);
@@ -178,7 +187,9 @@ impl UsedFeatures {
                 !self.0.contains(feature) && flags.split(' ').any(|name| name == flag)
             });
             match missing {
-                Some((Feature::ExternalAccess, _, reason)) => bail_usage!("--{flag}: {reason}"),
+                Some((Feature::Programs | Feature::ExternalAccess, _, reason)) => {
+                    bail_usage!("--{flag}: {reason}")
+                }
                 Some((_, _, reason)) => warnings.push(format!("--{flag} has no effect: {reason}")),
                 None => {}
             }

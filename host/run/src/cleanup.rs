@@ -136,7 +136,9 @@ pub(super) fn clean_up(active: &mut ActiveRun<impl Measurement>, live: &LiveView
     {
         runtime.block_on(session.review_denied_runner_grants());
     }
-    if guard.is_some() {
+    // Nothing would remove the finalizers of a failed program, and the simulator's objects end with the run.
+    let is_futile = run.programs.has_failed() && run.has_own_simulator();
+    if guard.is_some() && !is_futile {
         // The loads of a run whose set-up has failed have created nothing.
         let loads = active.is_set_up.then(|| loads.clone());
         outcome.add(

@@ -50,6 +50,8 @@ pub struct ForeignChanges {
     objects: BTreeSet<AffectedObject>,
     /// Has the caveats of the previews that have found objects, or that are incomplete.
     notes: Intents,
+    /// The programs of the set-ups, whose effects no preview can determine.
+    programs: BTreeSet<String>,
     has_unknown_targets: bool,
     has_unexamined_loads: bool,
     /// The descriptions of the clusters with such changes.
@@ -67,6 +69,10 @@ impl ForeignChanges {
         stop: &StopSignal,
     ) -> Result<(), ExitError> {
         self.has_unexamined_loads |= writes.has_unexamined_loads;
+        for program in setup.programs() {
+            self.programs.insert(kperf_text::line(&program.program));
+            self.targets.insert(target.description.clone());
+        }
         let mut objects = Vec::new();
         if writes.may_affect_existing() || writes.may_adopt_existing() {
             objects = inspect(target, stop, async |inspector| {
@@ -120,6 +126,13 @@ impl ForeignChanges {
             warnings.warn(UNKNOWN_OBJECTS);
         }
         print_caveats(&self.notes);
+        if !self.programs.is_empty() {
+            print_message(format_args!(
+                "the set-up starts {} with access to this cluster, where a controller may modify or delete any object; \
+                 --control-plane gives it a disposable cluster instead",
+                Vec::from_iter(self.programs).join(", ")
+            ));
+        }
         if !std::io::stdin().is_terminal() || !terminal::is_stderr_terminal() {
             return Err(Exit::Usage.with_error(NoConsent::NoTerminal));
         }

@@ -2,11 +2,14 @@
 //!
 //! A command usually has one run. `rg run` has one for each group, and they pass through each stage together.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::Arc,
+};
 
 use anyhow::anyhow;
 use kperf_engine::StopSignal;
-use kperf_process::exit_code::{Exit, ExitError};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 
 use super::{
     FinishedRun, Invocation, Preflight, Run, Workload, cleanup, conclusion,
@@ -30,6 +33,14 @@ pub fn run<W: Preflight + Workload>(
         return Ok(FinishedRun::default());
     };
     let (choice, invocation) = (first.target.clone(), &first.invocation.clone());
+    if mode == Mode::Preview {
+        let problems = plans
+            .iter()
+            .map(|(job, _)| setup::program_checks::check_startable(job));
+        problems
+            .filter_map(Result::err)
+            .for_each(|problem| live.warn(problem));
+    }
     if mode != Mode::Execute {
         return preview::dry_run(plans, &live);
     }
@@ -74,6 +85,9 @@ fn check<W: Preflight>(
     invocation: &Invocation,
     live: &LiveView,
 ) -> Result<RunTarget, ExitError> {
+    for (job, _) in plans.iter() {
+        setup::program_checks::check_startable(job).or_exit(Exit::Usage)?;
+    }
     let target = target::resolve(choice, invocation)?;
     for (job, workload) in plans.iter_mut() {
         workload.check(job, &target)?;
@@ -100,7 +114,15 @@ pub fn execute<W: Workload>(
     mut live: LiveView,
 ) -> Result<FinishedRun, ExitError> {
     let runs = measure_and_clean_up(plans, target, &mut live)?;
-    conclusion::conclude_runs(runs, &live)
+    let programs = Vec::from_iter(runs.iter().map(|active| Arc::clone(&active.run.programs)));
+    let result = conclusion::conclude_runs(runs, &live);
+    let exit = result
+        .as_ref()
+        .map_or_else(|error| error.exit, |finished| finished.exit);
+    programs
+        .iter()
+        .for_each(|programs| programs.keep_logs(exit));
+    result
 }
 
 /// Like [`execute`], for a workload that has to run to determine its plan. `inspect` reads that plan from the measurement.
@@ -128,17 +150,25 @@ fn measure_and_clean_up<W: Workload>(
         runs.push(ActiveRun::new(run, measurement));
     }
     // Nothing returns between the set-up and the cleanup.
-    let measured = without_unwinding(|| {
+    let mut measured = without_unwinding(|| {
         for active in &mut runs {
             setup::set_up(active, live)?;
         }
         measurement::measure(&mut runs, live)
     });
+    for active in &mut runs {
+        setup::check_programs(active, &mut measured, live);
+    }
     // A later run may use a CRD of an earlier run.
     for active in runs.iter_mut().rev() {
         cleanup::clean_up(active, live);
+        active.run.programs.stop();
     }
-    measured?;
+    measured.inspect_err(|error| {
+        for active in &runs {
+            active.run.programs.keep_logs(error.exit);
+        }
+    })?;
     Ok(runs)
 }
 

@@ -60,6 +60,8 @@ pub struct Job {
     pub load: EngineConfig,
     /// The run's namespace, and the objects to create first.
     pub setup: Setup,
+    /// The values of `--allow`, which must name each program of the set-up.
+    pub allowed_programs: Vec<String>,
     /// The namespaces and CRDs of a set-up that another process has applied.
     pub containers: Containers,
     pub cleanup: CleanupOptions,
@@ -142,6 +144,7 @@ impl Job {
             seed,
             load,
             setup: Setup::default(),
+            allowed_programs: Vec::new(),
             containers: Containers::default(),
             cleanup: CleanupOptions::default(),
             deletes_load_objects: false,

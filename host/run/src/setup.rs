@@ -1,4 +1,4 @@
-//! The set-up of every kind of run: the run's namespace, and the objects of the key `setup`.
+//! The set-up of every kind of run: the run's namespace, and the objects and programs of the key `setup`.
 //!
 //! ```text
 //! entries → documents (files read) → object templates (validated) → apply → measurement → cleanup of the session
@@ -7,6 +7,7 @@
 mod apply;
 mod documents;
 mod object_template;
+mod programs;
 mod readiness;
 mod stage;
 mod warnings;
@@ -25,7 +26,7 @@ use kperf_cluster::{
     run_preview::{Inspector, Intents},
 };
 use kperf_input::{
-    common_keys::{CommonKeys, Readiness, SetupEntry, SetupObjects},
+    common_keys::{CommonKeys, ProgramSpec, Readiness, SetupEntry, SetupObjects},
     plugins::{PluginLoader, file_access::FileAccess},
     profile::{Profile, RunScope},
 };
@@ -37,8 +38,11 @@ use kperf_runtime::{Plugin, SetupOptions};
 use kperf_variables::{Variables, used_in};
 use serde_json::{Map, Value};
 
-pub use self::apply::SetupListener;
-pub(super) use self::stage::set_up;
+pub(super) use self::stage::{check_programs, set_up};
+pub use self::{
+    apply::SetupListener,
+    programs::{Programs, StartedProcess, checks as program_checks},
+};
 use self::{
     documents::Document,
     object_template::{CRD_KIND, ObjectTemplate, Renderer},
@@ -90,13 +94,14 @@ enum Step {
         timeout: Duration,
     },
     Wait(Duration),
+    Start(Box<ProgramSpec>),
 }
 
 impl Step {
     fn template(&self) -> Option<&ObjectTemplate> {
         match self {
             Self::Create { template, .. } => Some(template),
-            Self::WaitUntilReady { .. } | Self::Wait(_) => None,
+            Self::WaitUntilReady { .. } | Self::Wait(_) | Self::Start(_) => None,
         }
     }
 }
@@ -139,7 +144,7 @@ impl Setup {
         for entry in &common.setup {
             let documents = match entry {
                 SetupEntry::Objects(objects) => documents::read(objects, common, files)?,
-                SetupEntry::Wait(_) => Vec::new(),
+                SetupEntry::Wait(_) | SetupEntry::Program(_) => Vec::new(),
             };
             self.entries
                 .push((entry.clone(), documents.into_iter().map(Arc::new).collect()));
@@ -178,6 +183,10 @@ impl Setup {
                 SetupEntry::Objects(objects) => objects,
                 SetupEntry::Wait(duration) => {
                     self.steps.push(Step::Wait(*duration));
+                    continue;
+                }
+                SetupEntry::Program(program) => {
+                    self.steps.push(Step::Start(program.clone()));
                     continue;
                 }
             };
@@ -332,9 +341,18 @@ impl Setup {
         self.entries.iter().flat_map(|(entry, documents)| {
             documents.iter().filter_map(move |document| match entry {
                 SetupEntry::Objects(objects) => Some((&**objects, &document.manifest)),
-                SetupEntry::Wait(_) => None,
+                SetupEntry::Wait(_) | SetupEntry::Program(_) => None,
             })
         })
+    }
+
+    /// The programs to start, in order.
+    pub fn programs(&self) -> impl Iterator<Item = &ProgramSpec> {
+        self.entries.iter().filter_map(|(entry, _)| entry.program())
+    }
+
+    pub fn starts_programs(&self) -> bool {
+        self.programs().next().is_some()
     }
 
     fn templates(&self) -> impl Iterator<Item = &ObjectTemplate> {
@@ -372,6 +390,9 @@ impl Setup {
                 format!("use the existing {}, and keep it", template.describe())
             }
             Step::Create { template, .. } => format!("create {}", template.describe()),
+            Step::Start(program) => {
+                format!("start the program {} as {}", program.program, program.name)
+            }
             Step::Wait(duration) => format!("wait {}", kperf_text::seconds(duration.as_secs_f64())),
         }));
         let omitted = self.steps.len().saturating_sub(MAX_PLAN_STEPS);

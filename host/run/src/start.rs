@@ -39,7 +39,9 @@ use super::{
     exit_hooks::{ExitHook, ExitStep},
     interim_summary::InterimSummary,
     job::Job,
-    run_id, signals,
+    run_id,
+    setup::Programs,
+    signals,
     target::RunTarget,
 };
 use crate::output::{live_progress::LiveView, run_exporters::Exporters};
@@ -55,6 +57,7 @@ pub struct Run {
     /// The settings of the run, without the outputs, which have moved to `exporters`.
     pub job: Job,
     pub exporters: Exporters,
+    pub programs: Arc<Programs>,
     /// `None` if the run observes no component.
     pub observation: Option<Arc<Observation>>,
     /// The user's grants to plugins, formatted for display.
@@ -88,6 +91,7 @@ impl Run {
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
         substitute_run_scope(&mut job.observe, job.setup.namespace(), &id)?;
         job.setup.set_pod_security(&job.access.policy)?;
+        let programs = Arc::new(Programs::new(&job, &target, &id).or_exit(Exit::Failure)?);
         let granted = format_grants(&job.access.policy.all_grants());
         // Respect `disable-compression` in the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
@@ -131,6 +135,7 @@ impl Run {
                 .exit_hooks
                 .register(ExitStep::SaveResults, || ()),
             exporters,
+            programs,
             id,
             seed,
             start,

@@ -57,6 +57,7 @@ pub fn run(
     )?;
     request.failure_limit = FailureLimit::Off;
     request.is_kperf_command = true;
+    request.allowed_programs = args.programs.allow;
     request.parameters.is_lenient = args.lenient;
     request.engine.raw = args.raw_data;
     request.summary_on_stderr = true;
@@ -195,4 +196,6 @@ pub struct RunnerRunArgs {
     pub server: ServerArgs,
     #[command(flatten)]
     pub grants: GrantArgs,
+    #[command(flatten)]
+    pub programs: super::run_flags::AllowProgramArgs,
 }

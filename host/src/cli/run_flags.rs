@@ -125,6 +125,7 @@ impl CommonArgs {
             enforces_baseline: self.grants.pod_security_baseline,
             files: self.parameters.files_directory.clone(),
             allowed_programs: Vec::new(),
+            withheld_programs: Vec::new(),
             allowed_urls: Vec::new(),
             plugin_memory_mib: None,
         })
@@ -187,14 +188,8 @@ impl LoadRunArgs {
 
 #[derive(Clone, Debug, Args)]
 pub struct AllowArgs {
-    /// Local program that a file may run (`before`, `after`, kube-burner hooks), named as in the file. Repeatable.
-    #[arg(
-        long,
-        value_name = "PROGRAM",
-        help_heading = "Plugins",
-        hide_short_help = true
-    )]
-    pub allow: Vec<String>,
+    #[command(flatten)]
+    programs: AllowProgramArgs,
     /// URL that a third-party benchmark may get, without credentials. Repeatable.
     #[arg(
         long,
@@ -205,9 +200,21 @@ pub struct AllowArgs {
     pub allow_url: Vec<String>,
 }
 
+#[derive(Args, Clone, Debug)]
+pub struct AllowProgramArgs {
+    /// Local program that a file may run (`start`, `before`, `after`, kube-burner hooks), named as in the file. Repeatable.
+    #[arg(
+        long,
+        value_name = "PROGRAM",
+        help_heading = "Plugins",
+        hide_short_help = true
+    )]
+    pub allow: Vec<String>,
+}
+
 impl AllowArgs {
     pub(super) fn add_to(&self, request: &mut RunRequest) {
-        request.allowed_programs.clone_from(&self.allow);
+        request.allowed_programs.clone_from(&self.programs.allow);
         request.allowed_urls.clone_from(&self.allow_url);
     }
 }

@@ -195,6 +195,8 @@ pub struct RunArgs {
     pub cleanup: CleanupArgs,
     #[command(flatten)]
     pub grants: GrantArgs,
+    #[command(flatten)]
+    pub programs: super::run_flags::AllowProgramArgs,
 }
 
 #[derive(Debug, Args)]

@@ -22,7 +22,6 @@ use http_body_util::{BodyExt as _, Empty};
 use hyper::client::conn::http1::SendRequest;
 use kperf_text::with_causes;
 use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
-use serde_json::json;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::Mutex,
@@ -38,13 +37,11 @@ use super::{
 };
 use crate::{
     api::{
-        ApiFailure, Cluster, Code, PreparedRequest, core_object_path,
-        json_accessors::string_or_empty,
+        ApiFailure, Cluster, Code, core_object_path,
         streaming::{StreamedResponse, check_status},
-        transport::parse_json,
     },
     server_metrics::http_get::handshake,
-    target::{known_credentials, proxy::strip_brackets, tcp_connector::Dialer, tls},
+    target::{proxy::strip_brackets, tcp_connector::Dialer, tls},
 };
 
 const USER_AGENT: &str = concat!("kperf-host/", env!("CARGO_PKG_VERSION"));
@@ -253,13 +250,10 @@ impl EndpointClient {
             return Ok(token.clone());
         }
         let ObjectName { namespace, name } = account;
-        let resource = self.cluster.resolve_kind("v1", "ServiceAccount").await?;
-        let body = json!({"spec": {"expirationSeconds": TOKEN_LIFETIME.as_secs()}}).to_string();
-        let request =
-            PreparedRequest::create_subresource(&resource, namespace, name, "token", body)?;
-        let response = parse_json(request.series(), &self.cluster.send(&request).await?)?;
-        let token = string_or_empty(&response["status"]["token"]);
-        known_credentials::register(&format!("the token of {namespace}/{name}"), &token);
+        let token = self
+            .cluster
+            .create_token(namespace, name, TOKEN_LIFETIME)
+            .await?;
         *cached = Some((token.clone(), Instant::now()));
         Ok(token)
     }

@@ -13,6 +13,10 @@ use kperf_variables::used_in;
 use serde_json::{Value, json};
 
 pub(super) use self::control_plane::{CONTROL_PLANE, CONTROL_PLANE_KEYS};
+pub(super) use self::{
+    address::parse_object,
+    entry::{PROFILES, parse_name, parse_profile},
+};
 pub use self::{address::substitute_run_scope, entry::OBSERVE_KEYS};
 use super::{COMMON_KEYS, CommonKeys};
 use crate::{

@@ -1,13 +1,21 @@
-//! Parses `setup`: the objects that are created before the load and deleted after it.
+//! Parses `setup`: the objects that are created before the load and deleted after it, and the programs that run meanwhile.
+
+pub mod port_references;
+mod program;
+mod written_entry;
 
 use std::time::Duration;
 
 use kperf_formats::json_pointer;
 use serde_json::{Value, json};
 
+pub use self::program::{PprofSpec, ProgramReadiness, ProgramSpec};
+use self::written_entry::WrittenEntry;
+use super::observe::PROFILES;
 use crate::{
     document::{FieldReader, get_non_null, source_map},
     keys::{Key, keys},
+    variables::ResolvedVariables,
     yaml_value::{Mapping, Yaml},
 };
 
@@ -25,13 +33,36 @@ pub const SETUP_KEYS: &[Key] = keys! {
     "rate": Rate, default("0");
     /// Creates the manifests as written, without substituting variables. Use it for the install manifests of other projects.
     "literal": Boolean, default("false");
-    /// Waits until the entry's objects are ready. `true` uses the usual status of each kind.
-    "ready": AnyOf(&[Boolean, Mapping(READY_KEYS)]);
+    /// Waits until the entry's objects or its program are ready. `true` uses the usual status of each kind.
+    "ready": AnyOf(&[Boolean, Mapping(READY_KEYS), Mapping(program::READY_KEYS)]);
     /// How long to wait for `ready`.
     "timeout": Duration, default("2m");
     /// Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.
     "wait": Duration, one_of();
+    /// A local program and its arguments, without a shell. It runs until the end of the cleanup, and requires `--allow`.
+    "start": NonEmptyList(&String), one_of();
+    /// With `start`: the component's name in the report. Defaults to the program's variable, or else its file name.
+    "name": String;
+    /// With `start`: further environment variables. `KUBECONFIG` and `TMPDIR` are always set.
+    "env": Map(&String);
+    /// With `start`: the URL of the program's Prometheus metrics, on loopback.
+    "metrics": String;
+    /// With `start`: the Go profiles to save. A list uses the port of `metrics`.
+    "pprof": AnyOf(&[Mapping(program::PPROF_KEYS), List(&Enum(PROFILES))]);
+    /// With `start`: the port to which the webhooks of the set-up are redirected. Requires `--control-plane`.
+    "webhooks": AnyOf(&[Integer, String]);
+    /// With `start`: the service account as which the program runs, given as `NAMESPACE/NAME`.
+    "serviceAccount": String;
 };
+const OBJECT_KEYS: [&str; 4] = ["count", "payload", "rate", "literal"];
+const PROGRAM_KEYS: [&str; 6] = [
+    "name",
+    "env",
+    "metrics",
+    "pprof",
+    "webhooks",
+    "serviceAccount",
+];
 const READY_KEYS: &[Key] = keys! {
     /// The type of a status condition, such as `Ready`.
     "condition": String, one_of();
@@ -48,6 +79,7 @@ const MAX_PAYLOAD_BYTES: i64 = 3 << 20;
 pub enum SetupEntry {
     Objects(Box<SetupObjects>),
     Wait(Duration),
+    Program(Box<ProgramSpec>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -84,10 +116,18 @@ pub enum ManifestSource {
 }
 
 impl SetupEntry {
+    pub fn program(&self) -> Option<&ProgramSpec> {
+        match self {
+            Self::Program(program) => Some(program),
+            Self::Objects(_) | Self::Wait(_) => None,
+        }
+    }
+
     /// The entry in normal form.
     pub fn to_json(&self) -> Value {
         let objects = match self {
             Self::Wait(duration) => return json!({"wait": duration.as_secs_f64()}),
+            Self::Program(program) => return program.to_json(),
             Self::Objects(objects) => objects,
         };
         let (key, source) = match &objects.source {
@@ -111,46 +151,81 @@ impl SetupEntry {
 }
 
 impl FieldReader<'_> {
-    pub(crate) fn setup(&mut self, top: &Mapping) -> Vec<SetupEntry> {
+    pub(crate) fn setup(
+        &mut self,
+        top: &Mapping,
+        variables: &ResolvedVariables,
+    ) -> Vec<SetupEntry> {
         let key = "setup";
-        match get_non_null(top, key) {
-            None => Vec::new(),
-            Some(Yaml::Sequence(items)) => items
-                .iter()
-                .enumerate()
-                .filter_map(|(index, item)| {
-                    self.setup_entry(&source_map::item_path(key, index), item)
-                })
-                .collect(),
-            Some(_) => {
-                let message = "must be a list of entries such as `{file: widget.yaml}`";
-                self.add_problem(key, message);
-                Vec::new()
+        let Some(list) = get_non_null(top, key) else {
+            return Vec::new();
+        };
+        if !list.is_sequence() {
+            let message = "must be a list of entries such as `{file: widget.yaml}`";
+            self.add_problem(key, message);
+        }
+        let mut entries: Vec<SetupEntry> = Vec::new();
+        for (index, item) in list.as_sequence().into_iter().flatten().enumerate() {
+            let path = source_map::item_path(key, index);
+            let entry = self.setup_entry(&path, item, &WrittenEntry::new(variables, index));
+            if let Some(SetupEntry::Program(program)) = &entry {
+                for earlier in entries.iter().filter_map(SetupEntry::program) {
+                    self.check_distinct(&path, program, earlier);
+                }
             }
+            entries.extend(entry);
+        }
+        entries
+    }
+
+    fn check_distinct(&mut self, path: &str, program: &ProgramSpec, earlier: &ProgramSpec) {
+        let name = &earlier.name;
+        if program.name == *name {
+            let message = format!("another program is named `{name}`; set a different `name`");
+            self.add_problem(path, message);
+        }
+        if program.webhooks.is_some() && earlier.webhooks.is_some() {
+            let message = format!(
+                "the webhooks are already redirected to `{name}`; only one program can have this key"
+            );
+            self.add_problem(&source_map::key_path(path, "webhooks"), message);
         }
     }
 
-    fn setup_entry(&mut self, path: &str, item: &Yaml) -> Option<SetupEntry> {
+    fn setup_entry(
+        &mut self,
+        path: &str,
+        item: &Yaml,
+        written: &WrittenEntry<'_>,
+    ) -> Option<SetupEntry> {
         const EXPECTED: &str =
-            "must be a mapping with exactly one of `file`, `manifest` and `wait`";
+            "must be a mapping with exactly one of `file`, `manifest`, `wait` and `start`";
         let Yaml::Mapping(map) = item else {
             self.add_problem(path, EXPECTED);
             return None;
         };
         let all_known = self.check_keys(path, map, SETUP_KEYS);
-        let keys = ["file", "manifest", "wait"];
+        if get_non_null(map, "start").is_none() {
+            self.reject_keys(path, map, &PROGRAM_KEYS, "`start`");
+        }
+        let keys = ["file", "manifest", "wait", "start"];
         let (key, source) = match keys.map(|key| get_non_null(map, key)) {
-            [Some(_), None, None] => {
+            [Some(_), None, None, None] => {
                 let file = self.string(path, map, "file");
                 ("file", file.map(ManifestSource::File))
             }
-            [None, Some(manifest), None] => {
+            [None, Some(manifest), None, None] => {
                 let manifest = self.json(&source_map::key_path(path, "manifest"), manifest);
                 ("manifest", manifest.map(ManifestSource::Inline))
             }
-            [None, None, Some(_)] => return self.setup_wait(path, map),
+            [None, None, Some(_), None] => return self.setup_wait(path, map),
+            [None, None, None, Some(_)] => {
+                self.reject_keys(path, map, &OBJECT_KEYS, "`file` or `manifest`");
+                let program = self.program(path, map, written)?;
+                return Some(SetupEntry::Program(Box::new(program)));
+            }
             // A misspelt key was already reported.
-            [None, None, None] if !all_known && !self.lenient => return None,
+            [None, None, None, None] if !all_known && !self.lenient => return None,
             _ => {
                 self.add_problem(path, EXPECTED);
                 return None;
@@ -229,12 +304,21 @@ impl FieldReader<'_> {
     }
 
     fn setup_wait(&mut self, path: &str, map: &Mapping) -> Option<SetupEntry> {
-        for key in ["count", "payload", "rate", "literal", "ready", "timeout"] {
-            if get_non_null(map, key).is_some() {
-                let message = "is only valid with `file` or `manifest`";
-                self.add_problem(&source_map::key_path(path, key), message);
-            }
-        }
+        self.reject_keys(path, map, &OBJECT_KEYS, "`file` or `manifest`");
+        self.reject_keys(
+            path,
+            map,
+            &["ready", "timeout"],
+            "`file`, `manifest` or `start`",
+        );
         self.duration(path, map, "wait").map(SetupEntry::Wait)
+    }
+
+    /// Reports each of the keys that is set, although the entry lacks `required`.
+    fn reject_keys(&mut self, path: &str, map: &Mapping, keys: &[&str], required: &str) {
+        for key in keys.iter().filter(|key| get_non_null(map, key).is_some()) {
+            let message = format!("is only valid with {required}");
+            self.add_problem(&source_map::key_path(path, key), message);
+        }
     }
 }

@@ -95,15 +95,18 @@ impl<'a> FieldReader<'a> {
 
     /// Reads a string. As in kperf, an unquoted number or boolean is read as its source text.
     pub(crate) fn string(&mut self, path: &str, map: &Mapping, key: &str) -> Option<String> {
-        let value = get_non_null(map, key)?;
-        let path = source_map::key_path(path, key);
+        self.text(&source_map::key_path(path, key), get_non_null(map, key)?)
+    }
+
+    /// Like [`Self::string`], for the value at `path`.
+    pub(crate) fn text(&mut self, path: &str, value: &Yaml) -> Option<String> {
         match value {
             Yaml::String(text) => Some(text.clone()),
             Yaml::Number(_) | Yaml::NonFinite(_) | Yaml::Bool(_) => {
-                let source_text = self.document.plain_text(&path).map(str::to_owned);
+                let source_text = self.document.plain_text(path).map(str::to_owned);
                 source_text.or_else(|| value.scalar_text())
             }
-            other => self.reject(&path, other, "a string"),
+            other => self.reject(path, other, "a string"),
         }
     }
 

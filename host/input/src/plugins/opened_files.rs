@@ -20,7 +20,7 @@ pub struct Opened {
 }
 
 impl OpenedFiles {
-    pub(super) fn add_path(&self, path: &Path) {
+    pub fn add_path(&self, path: &Path) {
         self.0.lock().paths.insert(path.to_owned());
     }
 

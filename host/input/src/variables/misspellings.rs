@@ -15,9 +15,9 @@ use crate::{
 
 /// The keys that reject undefined variables themselves, or that contain scripts, secrets or free text.
 const SKIPPED_KEYS: &str =
-    "variables setup experiment manifest request steps description placeholder command args script";
-/// Keys of strategic merge patches and of JSON schemas.
-const DIRECTIVES: [&str; 3] = ["patch", "ref", "schema"];
+    "variables experiment manifest request steps description placeholder command args script";
+/// Keys of strategic merge patches and of JSON schemas, and the ports of started programs.
+const DIRECTIVES: [&str; 4] = ["patch", "ref", "schema", "port"];
 /// Text with any of these parts is probably a script, which has its own variables.
 const SCRIPT_MARKERS: [&str; 8] = [
     "\n",

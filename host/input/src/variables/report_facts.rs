@@ -18,7 +18,9 @@ const MAX_WORD_BYTES: usize = 19;
 /// A version or an amount has few letters: `v1.30`, `1m30s`, `600/min`.
 const MAX_AMOUNT_LETTERS: usize = 3;
 /// The keys below which credentials commonly appear.
-const SENSITIVE_KEYS: [&str; 7] = ["args", "body", "command", "env", "headers", "query", "url"];
+const SENSITIVE_KEYS: [&str; 8] = [
+    "args", "body", "command", "env", "headers", "query", "start", "url",
+];
 
 /// How likely a place in a file is to hold a secret.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,9 +145,32 @@ fn find_uses<'a>(
                 let own = Sensitivity::of_key(key, may_be_secret);
                 find_uses(child, sensitivity.max(own), values, uses);
             }
+            for credential in program_credentials(value) {
+                find_uses(credential, Sensitivity::Secret, values, uses);
+            }
         }
         _ => {}
     }
+}
+
+/// Returns the arguments and environment variables of a started program whose names are those of credentials.
+fn program_credentials(entry: &Value) -> Vec<&Value> {
+    let Some(words) = entry["start"].as_array() else {
+        return Vec::new();
+    };
+    let text = |index: usize| words[index].as_str().unwrap_or_default();
+    let arguments = (1..words.len()).map(|index| match text(index).split_once('=') {
+        Some((flag, _)) if flag.starts_with('-') => (flag, &words[index]),
+        _ if text(index - 1).starts_with('-') && !text(index - 1).contains('=') => {
+            (text(index - 1), &words[index])
+        }
+        _ => ("", &words[index]),
+    });
+    let environment = entry["env"].as_object().into_iter().flatten();
+    arguments
+        .chain(environment.map(|(name, value)| (name.as_str(), value)))
+        .filter_map(|(name, value)| names_credential(name).then_some(value))
+        .collect()
 }
 
 pub fn is_plain(text: &str) -> bool {

@@ -19,7 +19,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::{
-    EXISTING_OBJECT_HINT, Setup, Step,
+    EXISTING_OBJECT_HINT, Programs, Setup, Step,
     object_template::{CRD_KIND, ObjectTemplate, served_resources},
     readiness::{self, condition},
 };
@@ -65,6 +65,7 @@ impl Setup {
         &self,
         session: &Session,
         is_simulator: bool,
+        programs: &Programs,
         listener: &dyn SetupListener,
     ) -> Result<(), ExitError> {
         let Some(namespace) = self.namespace() else {
@@ -94,6 +95,7 @@ impl Setup {
                     listener.on_progress(&format!("setup: waiting {seconds}"), 0, 0);
                     session.sleep(*duration).await.map_err(at("setup"))?;
                 }
+                Step::Start(program) => programs.start(&program.name, session, listener).await?,
                 Step::WaitUntilReady {
                     steps,
                     readiness,
@@ -120,7 +122,10 @@ impl Setup {
                         session,
                         self.options.phase(*entry + 1),
                         template,
-                        position,
+                        &|manifest| {
+                            add_label(manifest, SETUP_LABEL, &position.to_string());
+                            programs.redirect_webhooks(manifest);
+                        },
                         namespace,
                         (done, total),
                         listener,
@@ -152,7 +157,7 @@ impl Setup {
         let steps = self
             .steps
             .iter()
-            .take_while(|step| !matches!(step, Step::WaitUntilReady { .. }));
+            .take_while(|step| !matches!(step, Step::WaitUntilReady { .. } | Step::Start(_)));
         for template in steps.filter_map(Step::template) {
             let (version, kind) = (&template.first().api_version, &template.first().kind);
             let is_defined = defined
@@ -260,12 +265,12 @@ async fn has_access(session: &Session, namespace: &str) -> Result<bool, ApiFailu
 }
 
 /// Creates the objects of a template, and returns their number. Existing namespaces and CRDs are used as they are.
-/// `done` and `total` count the objects of the whole set-up.
+/// `complete` makes the last changes to each manifest. `done` and `total` count the objects of the whole set-up.
 async fn create(
     session: &Arc<Session>,
     phase: String,
     template: &ObjectTemplate,
-    position: usize,
+    complete: &(dyn Fn(&mut Value) + Sync),
     run_namespace: &str,
     (done, total): (u64, u64),
     listener: &dyn SetupListener,
@@ -301,7 +306,7 @@ async fn create(
     };
     let operations = indices.into_iter().map(|index| {
         let mut manifest = template.render_for(&resource, index);
-        add_label(&mut manifest, SETUP_LABEL, &position.to_string());
+        complete(&mut manifest);
         Operation::from_manifest(OperationType::Create, manifest.to_string())
     });
     let on_progress = |created: u64, _: u64| {
@@ -493,7 +498,7 @@ pub(super) fn name(manifest: &Value) -> &str {
 }
 
 /// Converts a failure to an error that starts with `location`.
-fn at(location: &str) -> impl Fn(ApiFailure) -> ExitError {
+pub(super) fn at(location: &str) -> impl Fn(ApiFailure) -> ExitError {
     move |failure| {
         let exit = match failure.code {
             Code::Interrupted => {

@@ -1,14 +1,15 @@
 //! The set-up stage of a run.
 
+use anyhow::anyhow;
 use kperf_cluster::access::cleanup_scope::CleanupScope;
-use kperf_process::exit_code::ExitError;
+use kperf_process::exit_code::{Exit, ExitError};
 
 use super::SetupListener;
 use crate::{
     Run,
     output::live_progress::LiveView,
     server_warnings,
-    workload::{ActiveRun, CleanupGuard, Measurement},
+    workload::{ActiveRun, CleanupGuard, Measurement, RunState},
 };
 
 /// Applies the set-up. From here on, the run may own objects, so it must reach its cleanup.
@@ -46,6 +47,27 @@ pub(crate) fn set_up(
     }
     active.is_set_up = true;
     Ok(())
+}
+
+/// Fails a run whose program has exited or has not become ready. `stages` is the result of the set-up and the measurement.
+pub(crate) fn check_programs(
+    active: &mut ActiveRun<impl Measurement>,
+    stages: &mut Result<(), ExitError>,
+    live: &LiveView,
+) {
+    let Some(failure) = active.run.programs.end_supervision() else {
+        return;
+    };
+    if let Some(tail) = &failure.log_tail {
+        live.print_message(tail);
+    }
+    // The program's exit has stopped the run, so any other error is only a consequence.
+    let error = Exit::Failure.with_error(anyhow!("{}", failure.message));
+    match (&mut active.state, stages) {
+        (RunState::Measured(measured), _) => measured.missing = Some(failure.message.clone()),
+        (_, Err(earlier)) => *earlier = error,
+        (state, Ok(())) => *state = RunState::Failed(error),
+    }
 }
 
 impl Run {
@@ -98,7 +120,7 @@ impl Run {
         }
         let (session, runtime) = (self.session()?, self.runtime()?);
         self.job.invocation.signals.disable_early_exit();
-        let apply = setup.apply(session, self.target.is_simulator, &listener);
+        let apply = setup.apply(session, self.target.is_simulator, &self.programs, &listener);
         self.target
             .without_scripted_responses(|| runtime.block_on(apply))
     }

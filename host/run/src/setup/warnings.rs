@@ -8,14 +8,25 @@ use kperf_input::{
 };
 use serde_json::Value;
 
-use super::Setup;
+use super::{Setup, programs::count_redirects};
 
 impl Setup {
     pub fn warnings(&self) -> Vec<Warning> {
         let mut warnings = self.payload_warnings();
         warnings.extend(self.owner_warning().map(Warning::General));
         warnings.extend(self.namespace_warning().map(Warning::General));
+        warnings.extend(self.webhook_warning().map(Warning::General));
         warnings
+    }
+
+    /// The program may register its webhooks itself.
+    fn webhook_warning(&self) -> Option<String> {
+        let program = self.programs().find(|program| program.webhooks.is_some())?;
+        let mut manifests = self.manifests();
+        manifests.all(|(_, manifest)| count_redirects(manifest) == 0).then(|| format!(
+            "{}: `webhooks` redirects nothing, because no manifest of the set-up has a webhook with a `service`; add the webhook configurations to `setup`",
+            program.location
+        ))
     }
 
     fn payload_warnings(&self) -> Vec<Warning> {

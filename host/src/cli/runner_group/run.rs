@@ -81,6 +81,7 @@ pub(super) fn run(
         ..defaults()?
     };
     let mut request = to_request(&common, invocation, args.seed)?;
+    request.run.allowed_programs = args.programs.allow;
     request.run.given_flags = args.given.0;
     request.run.parameters.is_lenient = args.lenient;
     request.run.placement = local.map(Placement::Local);

@@ -14,7 +14,7 @@ use kperf_results::names::code;
 use kperf_run::{
     Opening, Run,
     output::live_progress::{LiveView, StepProgress},
-    setup::{Setup, SetupListener},
+    setup::{Programs, Setup, SetupListener},
 };
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
@@ -50,6 +50,7 @@ pub(super) struct RunSetup {
     settings: Arc<Settings>,
     targets_simulator: bool,
     definition: Setup,
+    programs: Arc<Programs>,
     /// Set once a deferred set-up has been applied.
     deferred: OnceCell<()>,
     error: Mutex<Option<ExitError>>,
@@ -67,6 +68,7 @@ impl RunSetup {
             settings: Arc::clone(&shared.settings),
             targets_simulator: run.has_own_simulator(),
             definition: run.job.setup.clone(),
+            programs: Arc::clone(&run.programs),
             deferred: OnceCell::new(),
             error: Mutex::default(),
         }
@@ -142,7 +144,12 @@ impl RunSetup {
         };
         let apply = || async {
             self.definition
-                .apply(&self.session, self.targets_simulator, &reporter)
+                .apply(
+                    &self.session,
+                    self.targets_simulator,
+                    &self.programs,
+                    &reporter,
+                )
                 .await?;
             self.work.open_period(Opening::AfterPreparation).await;
             Ok::<_, ExitError>(())

@@ -61,7 +61,7 @@ pub(super) fn parse_object_port(key: &str, text: &str) -> Result<Location, &'sta
     })
 }
 
-pub(super) fn parse_object(text: &str) -> Result<ObjectName, &'static str> {
+pub(crate) fn parse_object(text: &str) -> Result<ObjectName, &'static str> {
     let (namespace, name) = text.split_once('/').unwrap_or_default();
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     let is_label = |label: &str| !label.is_empty() && label.chars().all(is_allowed);

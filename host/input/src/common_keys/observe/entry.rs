@@ -75,7 +75,7 @@ const ENDPOINT_KEYS: &[&str] = &[
     "metrics",
     "pprof",
 ];
-const PROFILES: &[&str] = &["cpu", "heap", "allocs", "goroutine", "block", "mutex"];
+pub(crate) const PROFILES: &[&str] = &["cpu", "heap", "allocs", "goroutine", "block", "mutex"];
 const REPORT_LABELS: &[&str] = &["component", "metric", "statistic", "bound", "part"];
 const MAX_LIST_ITEMS: usize = 32;
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
@@ -375,7 +375,7 @@ impl<'a, 'b> Fields<'a, 'b> {
 }
 
 /// The name is also that of a directory of profiles.
-fn parse_name(text: &str) -> Result<String, &'static str> {
+pub(crate) fn parse_name(text: &str) -> Result<String, &'static str> {
     kperf_cluster::api::is_label_value(text)
         .then(|| text.to_owned())
         .ok_or("must have 1 to 63 letters, digits, `-`, `_` and `.`, and start and end with a letter or digit")
@@ -409,7 +409,7 @@ fn parse_metric(text: &str) -> Result<MetricSelector, String> {
     })
 }
 
-fn parse_profile(text: &str) -> Result<String, String> {
+pub(crate) fn parse_profile(text: &str) -> Result<String, String> {
     let name = PROFILES.contains(&text).then(|| text.to_owned());
     name.ok_or_else(|| format!("expected one of: {}", PROFILES.join(", ")))
 }
