@@ -7,6 +7,8 @@
   inputs: {--yes: {}}
 - exempt: needs the service account of a pod
   inputs: {--in-cluster: {}}
+- exempt: needs real programs; `local_control_plane` in tests/cluster tests its effect
+  inputs: {--control-plane: {}}
 - exempt: changes only the CPU usage or the precision of the load generator
   kinds: [load]
   inputs: {--pile-up: {}, --no-kernel-timestamps: {}, --shards: {}}

@@ -14,6 +14,21 @@
 - exempt: an experiment always deletes the objects of its loads
   kinds: [Experiment]
   inputs: {profile.cleanup: {at: profile}}
+- exempt: needs real programs; `local_control_plane` in tests/cluster tests its effect
+  at: common
+  inputs:
+    common.controlPlane.etcd: {}
+    common.controlPlane.etcd.flags: {}
+    common.controlPlane.nodes: {}
+    common.controlPlane.apiserver: {}
+    common.controlPlane.apiserver.flags: {}
+    common.controlPlane.apiserver.featureGates: {}
+    common.controlPlane.controllerManager: {}
+    common.controlPlane.controllerManager.flags: {}
+    common.controlPlane.controllerManager.featureGates: {}
+    common.controlPlane.scheduler: {}
+    common.controlPlane.scheduler.flags: {}
+    common.controlPlane.scheduler.featureGates: {}
 
 # Common keys
 - at: common
@@ -21,6 +36,7 @@
     common.setup: {value: [{manifest: &marked {apiVersion: v1, kind: ConfigMap, metadata: {name: marker}}}], effect: &marker {more: request marker}}
     common.variables: {value: {name: marker}, given: {common/variables: {name: plain}, common/setup: [{manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: $name}}}]}, effect: *marker}
     common.observe: {value: [&component {name: a, url: "http://127.0.0.1:HTTP_PORT/metrics"}], effect: {more: http /metrics}}
+    common.controlPlane: {value: {nodes: 1}}
     common.experiment: {value: {vary: {context: [other]}}, effect: &asOther {more: request as=other}}
 - kinds: [ThirdPartyBenchmark]
   at: common
