@@ -33,6 +33,7 @@ mod kwok_cluster;
 mod latency_breakdown;
 mod live_view;
 mod load_cleanup;
+mod local_control_plane;
 mod malicious_plugins;
 mod network_benchmarks;
 mod network_launch;
@@ -44,6 +45,7 @@ mod pushgateway;
 mod rbac;
 mod setup_fields;
 mod shell_completion;
+mod started_programs;
 mod tenant_cleanup;
 mod unavailable_api;
 

@@ -49,6 +49,27 @@ impl GoModule {
         Self::with_flags(directory, name, UNOPTIMISED, STRIP_SYMBOLS)
     }
 
+    /// Like [`Self::from_directory`], for a module whose own Go files may change. `linker_flags` may set its variables.
+    pub fn from_sources(directory: &Path, name: &str, linker_flags: &str) -> Result<Self, String> {
+        let entries =
+            fs::read_dir(directory).map_err(|error| format!("{}: {error}", directory.display()))?;
+        let mut paths = Vec::from_iter(entries.flatten().map(|entry| entry.path()));
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "go"));
+        paths.sort();
+        let mut digest = Sha256::new();
+        for path in paths {
+            digest.update(read(&path)?);
+        }
+        let sources = data_encoding::HEXLOWER.encode(&digest.finalize()[..8]);
+        let linker_flags = format!("{STRIP_SYMBOLS} {linker_flags}");
+        Self::with_flags(
+            directory,
+            &format!("{name}-{sources}"),
+            OPTIMISED,
+            &linker_flags,
+        )
+    }
+
     /// Downloads a published module at an exact version. Its binaries are built with the dependencies in its own
     /// `go.mod`.
     pub fn download(path: &str, version: &str, name: &str) -> Result<Self, String> {

@@ -1,0 +1,169 @@
+//! The set-up entry `start` on the local control plane, with the controller-runtime operator in `tests/operator`.
+
+use std::{fs, os::unix::fs::symlink, path::Path};
+
+use kperf_control_plane::{Component, GoModule, Source};
+use kperf_tests::{
+    ChildProcess, Kperf, kperf, repo_root,
+    report_assertions::{distribution, experiment_table},
+};
+
+/// The milestones show the effects of the mutating webhook and of the finalizer.
+const FLOW: &str = "
+operator: Widgets
+setup:
+  - {file: config/crd/bases, literal: true}
+  - {file: config/rbac, literal: true}
+  - {file: config/webhook/manifests.yaml, literal: true}
+  - manifest:
+      apiVersion: apiextensions.k8s.io/v1
+      kind: CustomResourceDefinition
+      metadata: {name: gadgets.example.com}
+      spec:
+        group: example.com
+        names: {kind: Gadget, plural: gadgets}
+        scope: Namespaced
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+        conversion: {strategy: Webhook, webhook: {conversionReviewVersions: [v1], clientConfig: {service: {namespace: a, name: a, path: /convert}}}}
+    ready: {field: /spec/conversion/webhook/clientConfig/url}
+  - start: [./old, --metrics-bind-address=127.0.0.1:$port(metrics), --webhook-port=$port(webhooks), --health-probe-bind-address=0, --pprof-bind-address=127.0.0.1:$port(pprof)]
+    pprof: {url: 'http://127.0.0.1:$port(pprof)', profiles: [heap]}
+    metrics: http://127.0.0.1:$port(metrics)/metrics
+    webhooks: $port(webhooks)
+    serviceAccount: widget-system/widget-operator
+manifest: {apiVersion: example.com/v1, kind: Widget, metadata: {name: widget-$index}, spec: {size: 3}}
+rate: 5
+count: 10
+lifetime: 500ms
+milestones:
+  - {name: defaulted, field: /spec/color, equals: blue}
+  - {name: finalizer, field: /metadata/finalizers/0, equals: example.com/widget}
+ready: {condition: Ready}
+";
+
+const GATE: &str = "
+operator: Widgets
+variables: {manager: ./old}
+controlPlane: {controllerManager: false, scheduler: false}
+setup:
+  - {file: config/crd/bases, literal: true}
+  - start: [$manager, --metrics-bind-address=127.0.0.1:$port(metrics), --webhook-port=0, --health-probe-bind-address=0, --pprof-bind-address=0]
+    metrics: http://127.0.0.1:$port(metrics)/metrics
+manifest: {apiVersion: example.com/v1, kind: Widget, metadata: {name: widget-$index}, spec: {size: 3}}
+rate: 20
+count: 10
+ready: {condition: Ready}
+";
+
+/// Links the operator's builds into the test's directory, and returns the flag that selects the control plane.
+fn prepare(kperf: &Kperf, file: &str) -> String {
+    assert!(file.trim().lines().count() <= 30);
+    kperf.write("test.yaml", file);
+    let source = repo_root().join("tests/operator");
+    copy_tree(&source.join("config"), &kperf.path("config"));
+    for (name, delay) in [("old", "0s"), ("equal", "0s"), ("slow", "400ms")] {
+        let linker_flags = format!("-X main.defaultReconcileDelay={delay}");
+        let module = GoModule::from_sources(&source, "widget-operator", &linker_flags).unwrap();
+        let built = module.programs(&[("operator", "kperf-widget-operator")]);
+        symlink(&built.unwrap()[0], kperf.path(name)).unwrap();
+    }
+    let Source::Programs(programs) =
+        Source::find(&[Component::Etcd, Component::ApiServer]).unwrap()
+    else {
+        panic!("--control-plane cannot use an existing cluster");
+    };
+    let directory = programs
+        .get(Component::ApiServer)
+        .unwrap()
+        .parent()
+        .unwrap();
+    format!("--control-plane={}", directory.display())
+}
+
+/// A set-up does not follow a link that leaves its directory.
+fn copy_tree(source: &Path, destination: &Path) {
+    fs::create_dir(destination).unwrap();
+    for entry in fs::read_dir(source).unwrap().map(Result::unwrap) {
+        let destination = destination.join(entry.file_name());
+        if entry.path().is_dir() {
+            copy_tree(&entry.path(), &destination);
+        } else {
+            fs::copy(entry.path(), destination).unwrap();
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs a control plane and Go"]
+fn flow_passes_through_the_webhook_and_the_finalizer() {
+    let kperf = kperf!();
+    let target = prepare(&kperf, FLOW);
+    let command = [
+        "run",
+        "test.yaml",
+        &target,
+        "--allow=./old",
+        "--output=json=r.json",
+    ];
+    let output = kperf.run(&command).assert_exit_code(0);
+
+    let report = kperf.json("r.json");
+    for name in [
+        "create_to_defaulted",
+        "create_to_finalizer",
+        "create_to_ready",
+        "delete_to_gone",
+    ] {
+        assert_eq!(
+            distribution(&report, name)["times"]["count"],
+            10,
+            "{name}: {}",
+            output.text()
+        );
+    }
+    let profiles = kperf.path(&format!("pprof-{}/old", output.run_id()));
+    let files = fs::read_dir(profiles)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name());
+    let files = Vec::from_iter(files.map(|name| name.into_string().unwrap()));
+    assert!(
+        !files.is_empty() && files.iter().all(|name| name.contains("heap")),
+        "{files:?}"
+    );
+}
+
+#[test]
+#[ignore = "needs a control plane and Go"]
+fn gate_fails_only_the_slow_build() {
+    let kperf = kperf!();
+    let target = prepare(&kperf, GATE);
+    let mut command = kperf.command(&["run", "test.yaml", &target, "--output=json=table.json"]);
+    command
+        .args([
+            "--vary=manager=./old,./equal,./slow",
+            "--allow=./old",
+            "--allow=./equal",
+            "--allow=./slow",
+        ])
+        .args([
+            "--repeat=3",
+            "--column=create_to_ready p50",
+            "--tolerance=200%",
+        ]);
+    let mut run = ChildProcess::start(command);
+    // On a busy machine, all runs together may take longer than one wait.
+    run.wait_for_stderr("run 5 of 9");
+    let output = run.wait().assert_exit_code(3);
+
+    let table = experiment_table(&kperf.json("table.json"));
+    for (row, level, fails) in [(1, "./equal", false), (2, "./slow", true)] {
+        let row = &table["rows"][row];
+        assert_eq!(row["levels"][0], level);
+        assert_eq!(
+            row["cells"][0]["change"]["exceeds_tolerance"],
+            fails,
+            "{}",
+            output.text()
+        );
+    }
+}
