@@ -343,6 +343,9 @@
     request: {shares: 1, plugin: ./scripted_generator.wasm, config: {requests: [{path: /api/v1/namespaces/ns-0/secrets/marker}]}}
   inputs:
     --grant: {value: "get:secrets", effect: {more: request marker}}
+- kinds: [RunnerGroup]
+  given: {common/setup: [{start: [sh, -c, touch marker; echo up; sleep 600], ready: {log: up}}]}
+  inputs: {--allow: {value: sh, effect: {more: file marker}}}
 - inputs:
     --allow: {value: touch, given: {--experiment: experiment.yaml, /files/experiment.yaml: {experiment: {before: [touch, marker]}}}, effect: {more: file marker}}
     --allow-url: {value: "http://127.0.0.1:HTTP_PORT/"}

@@ -79,6 +79,24 @@
     common.setup.ready.equals: {value: b, effect: *notReady}
     common.setup.ready.condition: {value: Ready, change: {common/setup/0/ready/field: null}, effect: *notReady}
     common.setup.timeout: {at: common/setup/0, value: 5s, given: {common/setup/0/ready/field: /missing, common/setup/0/timeout: 100ms}, effect: {delay: [request "first", request verb=delete]}}
+- at: common/setup/0
+  given:
+    --allow: sh
+    common/setup:
+      - {start: [sh, -c, &script 'touch "$0$SUFFIX"; echo up; sleep 600', plain, $port(a)], ready: {log: up}, timeout: 5s}
+      - {manifest: *second}
+  inputs:
+    common.setup.start: {value: [sh, -c, *script, marker], effect: {more: file marker}}
+    common.setup.env: {value: {SUFFIX: marker}, effect: {more: file plainmarker}}
+    common.setup.name: {value: marker, change: {common/setup/0/ready/log: never, common/setup/0/timeout: 200ms}, effect: {more: stderr program marker}}
+    common.setup.metrics: {value: &closedPort "http://127.0.0.1:$port(a)/", effect: *notReady}
+    common.setup.ready.url: {at: common/setup/0/ready, value: *closedPort, change: {common/setup/0/ready/log: null}, effect: *notReady}
+    common.setup.ready.log: {at: common/setup/0/ready, value: never, effect: *notReady}
+    common.setup.webhooks: {value: $port(a)}
+    common.setup.serviceAccount: {value: ns-0/missing}
+- exempt: needs a Go program; the cluster test `started_programs` checks its effect
+  at: common/setup/0
+  inputs: {common.setup.pprof: {}, common.setup.pprof.url: {}, common.setup.pprof.profiles: {}}
 - case: no placeholder
   inputs:
     common.setup.payload: {at: common/setup/0, value: 5, given: {common/setup: [{manifest: *second}]}}
