@@ -7,6 +7,7 @@ use kperf_cluster::access::grant::Grant;
 use kperf_input::{
     benchmark_file::{self, BenchmarkFile},
     file_types::file_types,
+    plugins::shorthands,
     request_config::{payload_warning, uses_payload},
 };
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
@@ -17,7 +18,7 @@ use kperf_workloads::benchmark::{Benchmark, declared_descriptors};
 use serde_json::Value;
 
 use super::{
-    Input, LoadOptions, Resolver, RunPlan, Warning, Workload, input_file::PluginInput,
+    Input, LoadOptions, Resolver, RunPlan, Warning, Workload, controller, input_file::PluginInput,
     second_document,
 };
 
@@ -117,7 +118,7 @@ impl Resolver<'_> {
             self.request.register_credentials();
         }
         let files = input.files.for_plugin(plugin);
-        let file = benchmark_file::read(
+        let mut file = benchmark_file::read(
             plugin,
             input.config_file.as_deref(),
             &input.overrides,
@@ -131,6 +132,9 @@ impl Resolver<'_> {
             job.access.policy.benchmark_grants = declared_grants(plugin)?;
         }
         job.failure_limit = failure_limit(plugin, job.failure_limit);
+        if shorthands::is_plugin(plugin, shorthands::SEARCH_OPERATOR) {
+            controller::resolve(&mut file.config, &file.common, &job.observe)?;
+        }
         self.check_descriptors(plugin, &job)?;
         self.warn_about_unmeasured_results(plugin, &file.config, &job);
         self.warn_about_unknown_loads(plugin, &file.config, &job);

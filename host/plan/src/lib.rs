@@ -12,6 +12,7 @@
 mod benchmark;
 mod check;
 mod control_plane;
+mod controller;
 mod digest;
 pub mod generator_config;
 mod input_file;
@@ -46,8 +47,10 @@ use kperf_run::{
     FinishedRun,
     earlier_reports::{self, InputLoading},
     job::Job,
+    local_components,
     output::{live_progress::LiveView, run_exporters::ignored_settings},
     setup::Setup,
+    target::TargetChoice,
 };
 use kperf_runtime::{Plugin, World};
 use kperf_workloads::{benchmark::Benchmark, threshold_validation::threshold_warnings};
@@ -280,9 +283,10 @@ impl<'a> Resolver<'a> {
         &mut self,
         common: &CommonKeys,
         files: &FileAccess,
+        target: &TargetChoice,
     ) -> Result<Components, ExitError> {
         let request = self.request;
-        let mut components = Components::default();
+        let mut components = Components::with_local(local_components::plan(target, common));
         if let (Some(_), Some(document)) = (&common.observe, &common.document) {
             components
                 .add_list(document, files, request.parameters.is_lenient)
@@ -363,7 +367,8 @@ impl<'a> Resolver<'a> {
         for file in &request.parameters.variable_files {
             self.report_all(second_document::warning(file));
         }
-        let components = self.components(common, files)?;
+        let target = self.target(common)?;
+        let mut components = self.components(common, files, &target)?;
         self.observe_file_thresholds = components.thresholds.len();
         let thresholds = [
             &common.thresholds[..],
@@ -371,6 +376,7 @@ impl<'a> Resolver<'a> {
             &request.thresholds,
         ]
         .concat();
+        local_components::select_metrics(&mut components.specs, &thresholds);
         let job = Job {
             labels: request.labels.clone(),
             variable_facts: common.variable_facts(files),
@@ -390,7 +396,7 @@ impl<'a> Resolver<'a> {
             summary_on_stderr: request.summary_on_stderr,
             ..Job::new(
                 request.invocation.clone(),
-                self.target(common)?,
+                target,
                 access,
                 request.engine.clone(),
                 request.seed,

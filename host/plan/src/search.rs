@@ -28,7 +28,7 @@ use kperf_workloads::{
 use serde_json::{Value, json};
 
 use super::{
-    Input, LoadOptions, Mode, Resolver, RunPlan, Warning, Workload, declared_grants,
+    Input, LoadOptions, Mode, Resolver, RunPlan, Warning, Workload, controller, declared_grants,
     generator_config, input_file::PluginInput,
 };
 
@@ -211,7 +211,7 @@ impl Resolver<'_> {
             .plugins
             .load(shorthands::SEARCH_OPERATOR)
             .or_exit(Exit::Plugin)?;
-        let file = benchmark_file::from_value(&operator, content, "operator", &input.files)?;
+        let mut file = benchmark_file::from_value(&operator, content, "operator", &input.files)?;
         if !file.common.thresholds.is_empty() || !file.common.grants.is_empty() {
             bail_usage!(
                 "`operator` cannot have `thresholds` or `grants`; set `limits` or `grants` next to it"
@@ -225,7 +225,10 @@ impl Resolver<'_> {
         )?;
         self.report_all(job.setup.warnings());
         job.setup.set_seed(job.seed)?;
-        job.observe = self.components(&file.common, &input.files)?.specs;
+        job.observe = self
+            .components(&file.common, &input.files, &job.target)?
+            .specs;
+        controller::resolve(&mut file.config, &file.common, &job.observe)?;
         *content = file.config;
         Ok(())
     }

@@ -16,7 +16,7 @@ use super::{
     consent::{Consent, ForeignChanges},
     earlier_reports,
     job::{Job, Mode},
-    measurement, preview, setup,
+    local_components, measurement, preview, setup,
     signals::{self, EarlyExit},
     target::{self, RunTarget, TargetChoice},
     workload::ActiveRun,
@@ -139,10 +139,14 @@ pub fn execute_dry_run<W: Workload, T>(
 }
 
 fn measure_and_clean_up<W: Workload>(
-    plans: Vec<(Job, W)>,
+    mut plans: Vec<(Job, W)>,
     target: &RunTarget,
     live: &mut LiveView,
 ) -> Result<Vec<ActiveRun<W::Measurement>>, ExitError> {
+    if let Some(plane) = target.control_plane() {
+        let specs = plans.iter_mut().flat_map(|(job, _)| &mut job.observe);
+        local_components::bind_control_plane(&mut Vec::from_iter(specs), plane);
+    }
     let mut runs = Vec::with_capacity(plans.len());
     for (job, workload) in plans {
         let run = Run::start(job, target.clone(), live)?;

@@ -22,7 +22,7 @@ use super::{
     InputWarnings, Invocation,
     cleanup::CleanupOptions,
     consent::Consent,
-    run_id,
+    local_components, run_id,
     setup::Setup,
     target::{self, RunTarget, TargetChoice},
 };
@@ -173,6 +173,7 @@ impl Job {
     /// Makes the run measure the results that such thresholds would need.
     pub fn measure(&mut self, specs: &[ThresholdSpec]) {
         self.server = self.server.for_thresholds(specs);
+        local_components::select_metrics(&mut self.observe, specs);
         self.measured = specs.to_vec();
     }
 

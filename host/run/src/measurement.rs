@@ -10,7 +10,7 @@ use kperf_results::{estimate::idle_time_note, names::code, report_builder::Measu
 use run_result::rates::measured;
 
 use super::{
-    Run, StopReason,
+    Run, StopReason, control_plane_facts,
     workload::{ActiveRun, Measurement, RunState},
 };
 use crate::output::{live_progress::LiveView, run_exporters};
@@ -68,6 +68,9 @@ fn complete_report(active: &mut ActiveRun<impl Measurement>, live: &LiveView) {
     };
     run.job.input_warnings.add_to(&mut measured.report);
     record_timeout(run, &mut measured.report);
+    if let Some(plane) = run.target.control_plane() {
+        control_plane_facts::add_to(&mut measured.report, plane);
+    }
     run.add_observation(&mut measured.report);
     let note = idle_time_note(&measured.report);
     measured.report.findings.extend(note);

@@ -10,7 +10,7 @@ use std::{
 };
 
 use kperf_monitoring::{
-    observe::{Observer, Period, Profiles, Work},
+    observe::{MachineCpu, Observer, Period, Profiles, Work},
     server_metrics::request_labels::SeriesClasses,
 };
 use kperf_process::terminal;
@@ -18,8 +18,8 @@ use kperf_report::{Report, Series};
 use parking_lot::Mutex;
 use run_result::rates::measured;
 
-use super::{LiveThresholds, Run};
-use crate::output::{run_exporters::ExportTarget, sink::Destination};
+use super::{LiveThresholds, Run, job::Job};
+use crate::output::sink::Destination;
 
 pub struct Observation {
     pub observer: Observer,
@@ -27,6 +27,8 @@ pub struct Observation {
     /// Replaces `period` and `unmeasured` if only unmeasured work has followed.
     provisional: Mutex<Option<(Period, Option<Work>)>>,
     pub(super) profiles: Profiles,
+    /// `None` unless the run starts processes on this machine.
+    machine: Option<MachineCpu>,
     /// False during a benchmark's set-up and cleanup.
     can_abort: Arc<AtomicBool>,
     /// The number of objects that a benchmark has stated. By default, the successful creates count.
@@ -36,16 +38,21 @@ pub struct Observation {
 }
 
 impl Observation {
-    pub(super) fn new(observer: Observer, outputs: &[ExportTarget], run_id: &str) -> Self {
-        let directory = outputs.iter().find_map(|output| match &output.destination {
-            Destination::File(file) if !file.starts_with("/dev") => file.parent(),
-            Destination::Directory(directory) => Some(directory.as_path()),
-            _ => None,
-        });
+    pub(super) fn new(observer: Observer, job: &Job, run_id: &str) -> Self {
+        let directory = job
+            .outputs
+            .iter()
+            .find_map(|output| match &output.destination {
+                Destination::File(file) if !file.starts_with("/dev") => file.parent(),
+                Destination::Directory(directory) => Some(directory.as_path()),
+                _ => None,
+            });
         let directory = directory
             .unwrap_or(Path::new(""))
             .join(format!("pprof-{run_id}"));
+        let has_processes = job.observe.iter().any(|spec| spec.process().is_some());
         Self {
+            machine: has_processes.then(|| MachineCpu::start(observer.runtime())),
             profiles: Profiles::new(observer.clone(), directory),
             observer,
             period: Mutex::default(),
@@ -157,6 +164,11 @@ impl Run {
         work.objects = observation.objects.lock().unwrap_or(work.objects);
         let runtime = observation.observer.runtime();
         runtime.block_on(period.results(work)).add_to(report);
+        let (start, end) = self.period.bounds();
+        let machine = observation.machine.as_ref();
+        report
+            .findings
+            .extend(machine.and_then(|machine| machine.finding(start, end)));
         runtime.block_on(observation.profiles.finish());
         report.findings.extend(observation.profiles.take_findings());
     }

@@ -14,9 +14,11 @@ use kperf_cluster::{
         grant::Grant,
         shared_ledger::SharedLedger,
     },
-    api::RetryPolicy,
+    api::{Cluster, RetryPolicy},
+    garbage_collector,
 };
 use kperf_input::common_keys::substitute_run_scope;
+use kperf_launcher::Component;
 use kperf_monitoring::{
     observe::Observer,
     server_metrics::{ServerMetrics, request_labels::SeriesClasses},
@@ -39,7 +41,7 @@ use super::{
     exit_hooks::{ExitHook, ExitStep},
     interim_summary::InterimSummary,
     job::Job,
-    run_id,
+    local_components, run_id,
     setup::Programs,
     signals,
     target::RunTarget,
@@ -99,15 +101,10 @@ impl Run {
         if let Some(source) = &job.prometheus {
             source.check()?;
         }
-        let mut observation = None;
-        if !job.observe.is_empty() {
-            let observer = Observer::start(&target.server, &job.observe, &job.invocation.shutdown)
-                .or_exit(Exit::Failure)?;
-            observation = Some(Arc::new(Observation::new(observer, &job.outputs, &id)));
-            if job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {
-                job.server = ServerMetrics::WithComponents;
-            }
+        for program in programs.processes() {
+            local_components::bind_program(&mut job.observe, program);
         }
+        let observation = start_observation(&mut job, &target, &id).or_exit(Exit::Failure)?;
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
         let exporters = Exporters::start_with_labels(outputs, &id, &job.labels, &job.invocation)?;
@@ -228,6 +225,31 @@ impl Run {
             start: self.start,
         }
     }
+}
+
+/// Returns `None` if the run observes no component.
+fn start_observation(
+    job: &mut Job,
+    target: &RunTarget,
+    id: &str,
+) -> anyhow::Result<Option<Arc<Observation>>> {
+    if job.observe.is_empty() {
+        return Ok(None);
+    }
+    let observer = Observer::start(&target.server, &job.observe, &job.invocation.shutdown)?;
+    let plane = target.control_plane();
+    // The API server of a local control plane is a component itself, so its charts need no scrapes.
+    if plane.is_none() && job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {
+        job.server = ServerMetrics::WithComponents;
+    }
+    // Without the controller manager, only a started program creates objects that have owners.
+    if plane.is_some_and(|plane| !plane.has(Component::ControllerManager))
+        && job.setup.starts_programs()
+    {
+        let _guard = observer.runtime().enter();
+        tokio::spawn(garbage_collector::run(Cluster::new(&target.server)?));
+    }
+    Ok(Some(Arc::new(Observation::new(observer, job, id))))
 }
 
 /// Formats grants for display. Returns `None` if there are none.

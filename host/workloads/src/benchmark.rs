@@ -20,6 +20,7 @@ mod impact_and_diagnosis;
 mod kperf_bench_output;
 mod measured_work;
 mod measurement;
+mod missing_components;
 mod object_latencies;
 mod object_tracking;
 mod outage;

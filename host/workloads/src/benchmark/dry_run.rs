@@ -25,6 +25,7 @@ use kperf_run::{
     signals::{self, EarlyExit},
 };
 
+pub(super) use self::silent::silent_declarations;
 pub use self::silent::{validate_silently, writes};
 use self::{planner::Planner, targets::Targets};
 use super::{

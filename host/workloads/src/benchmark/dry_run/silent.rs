@@ -18,7 +18,9 @@ use tracing::subscriber::NoSubscriber;
 use super::{PluginRecord, discover_kinds};
 use crate::{
     benchmark::{
-        Benchmark, check_thresholds, grant_preflight,
+        Benchmark,
+        change_guard::Declarations,
+        check_thresholds, grant_preflight,
         host::Host,
         plugin_execution::{self, PluginOutcome},
         virtual_nodes::eks,
@@ -28,6 +30,17 @@ use crate::{
 
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(in crate::benchmark) fn silent_declarations(
+    job: &Job,
+    benchmark: &Benchmark,
+    target: &RunTarget,
+    live: &LiveView,
+) -> Result<Declarations, ExitError> {
+    Ok(SilentDryRun::run(job, benchmark, target, live)?
+        .record
+        .declared)
+}
 
 /// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
 ///
