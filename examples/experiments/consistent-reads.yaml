@@ -10,15 +10,16 @@ experiment:
       large: {objects: 30, size: 1000000}
       small: {objects: 5000, size: 1000}
   repeat: 3
-  before: [./control-plane, start, --feature-gates=ConsistentListFromCache=$cache]
-  after: [./control-plane, stop]
   columns: [response p50, server_cores_used as API server CPU, 'component_cpu{component="etcd"} mean as etcd CPU']
+controlPlane:
+  apiserver:
+    featureGates: {ConsistentListFromCache: $cache}
+  controllerManager: false
+  scheduler: false
 setup:
   - count: $objects
     payload: $size
     manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}, data: {text: $payload}}
-observe:
-  - {name: etcd, url: "http://127.0.0.1:23790/metrics"}
 specs:
   - rate: 1
     duration: 10s

@@ -5,9 +5,11 @@ experiment:
   vary:
     count: [100, 500, 1000]
   repeat: 3
-  before: [./control-plane, start, "--controllers=deployment,replicaset"]
-  after: [./control-plane, stop]
   columns: [create_to_ready max, controller_peak_memory, controller_cpu]
+controlPlane:
+  controllerManager:
+    flags: {controllers: "deployment,replicaset,serviceaccount", kube-api-qps: 500, kube-api-burst: 1000}
+  scheduler: false
 rate: 0
 manifest:
   apiVersion: apps/v1
@@ -23,4 +25,4 @@ manifest:
       spec:
         containers: [{name: pause, image: "registry.k8s.io/pause:3.10"}]
 ready: {condition: Available}
-metrics: {url: "https://127.0.0.1:23792/metrics", tls: {insecureSkipVerify: true}, controller: deployment}
+metrics: {component: kube-controller-manager, controller: deployment}

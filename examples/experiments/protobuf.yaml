@@ -8,9 +8,12 @@ experiment:
     contentType: [json, protobuf]
     pods: [100, 500, 1500]
   repeat: 3
-  before: [./control-plane, start, --feature-gates=APIResponseCompression=false]
-  after: [./control-plane, stop]
   columns: [response p50, server_cpu, uncompressed_bytes]
+controlPlane:
+  apiserver:
+    featureGates: {APIResponseCompression: false}
+  controllerManager: false
+  scheduler: false
 setup:
   - count: $pods
     manifest:

@@ -7,12 +7,12 @@ experiment:
   vary:
     streaming: [false, true]
   repeat: 3
-  before:
-    - ./control-plane
-    - start
-    - --feature-gates=StreamingCollectionEncodingToJSON=$streaming,APIResponseCompression=false
-  after: [./control-plane, stop]
-  columns: ['server_memory{when="max"} as peak memory', 'server_memory{when="before"} as memory before']
+  columns: ['component_memory{component="kube-apiserver"} max as peak memory', 'server_memory{when="before"} as memory before']
+controlPlane:
+  apiserver:
+    featureGates: {StreamingCollectionEncodingToJSON: $streaming, APIResponseCompression: false}
+  controllerManager: false
+  scheduler: false
 setup:
   - count: $secrets
     payload: 1000000

@@ -53,6 +53,8 @@ const TESTS: &[Example] = &[
         "--dry-run", "the latency of an admission policy or webhook"),
     example!("operator", "operators/", ["deployment.yaml"], "--sim", "how fast a controller reconciles its objects"),
     example!("flow", "operators/", ["flow.yaml"], "--sim", "a controller under a steady flow of objects"),
+    example!("controller", "operators/controller/", ["controller.yaml", "widget-crd.yaml"],
+        "--vary manager=./old,./new --allow ./old --allow ./new --tolerance 10% --control-plane", "a regression gate between two builds of your controller"),
     example!("experiment", "", ["list-size.yaml"], "--sim", "repeated runs with varied settings, in one table"),
 ];
 

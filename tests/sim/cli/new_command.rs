@@ -20,6 +20,10 @@ fn every_example_is_valid_with_its_suggested_command() {
             .lines()
             .find_map(|line| line.strip_prefix("  kperf-host "))
             .unwrap();
+        // `tests/cluster/local_figures.rs` runs this example.
+        if command.ends_with("--control-plane") {
+            continue;
+        }
         let command = command.replace("./YOUR-SCRIPT", "pwd");
         let mut arguments = Vec::from_iter(command.split(' '));
         if !arguments.contains(&"--dry-run") {
