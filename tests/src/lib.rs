@@ -21,6 +21,7 @@ pub mod foreign_object_checks;
 pub mod gadget_operator;
 pub mod generated_file_checks;
 pub mod kubelet_trace;
+pub mod local_processes;
 pub mod metrics_endpoint;
 pub mod openshift;
 pub mod process_memory;
