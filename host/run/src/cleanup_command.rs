@@ -2,10 +2,13 @@
 
 use std::{fmt, sync::Arc};
 
-use kperf_cluster::access::{
-    cleanup_scope::CleanupScope,
-    ledger::{Creations, WHOLE_CLUSTER},
-    shared_ledger::SharedLedger,
+use kperf_cluster::{
+    access::{
+        cleanup_scope::CleanupScope,
+        ledger::{Creations, WHOLE_CLUSTER},
+        shared_ledger::SharedLedger,
+    },
+    session::cleanup::describe_unlabelled_upserts,
 };
 use parking_lot::Mutex;
 
@@ -18,12 +21,20 @@ pub const CLUSTER_SCOPE_VALUE: &str = "_cluster";
 pub(super) type LatestCommand = Arc<Mutex<String>>;
 
 impl Run {
-    /// While the hook exists, a signal that ends the process prints the cleanup command.
+    /// While the hook exists, a signal that ends the process prints the cleanup command, and names the objects that this
+    /// command cannot find.
     pub(super) fn report_leftovers_on_exit(&self) -> ExitHook {
         let command = Arc::clone(&self.latest_cleanup_command);
         *command.lock() = self.cleanup_command();
         let hooks = &self.job.invocation.exit_hooks;
-        hooks.report_leftovers(&self.id, move || command.lock().clone())
+        let ledger = Arc::clone(&self.ledger);
+        hooks.report_leftovers(&self.id, move || {
+            let command = command.lock().clone();
+            match describe_unlabelled_upserts(&ledger) {
+                Some(unlabelled) => format!("{command}; {unlabelled}"),
+                None => command,
+            }
+        })
     }
 
     /// Formats the command that deletes all objects that the run may have requested so far.

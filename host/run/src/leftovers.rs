@@ -44,7 +44,7 @@ pub async fn delete(
     print_cleanup_report(&report, run, live);
     // The run may be a runner group itself.
     let mut are_namespaces_deleted = true;
-    for namespace in &report.shared_namespaces {
+    for namespace in &report.runner_namespaces {
         are_namespaces_deleted &=
             delete_group_namespace(cluster, run, namespace, timeout, live).await;
     }

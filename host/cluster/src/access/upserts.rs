@@ -16,13 +16,12 @@ pub struct UpsertTarget {
     /// The value of the run label. A runner uses the ID of its launcher.
     pub run: RunId,
     pub collection: Collection,
-    /// `None` for the default of kperf-host or of a runner.
-    pub field_manager: Option<String>,
+    pub field_manager: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UpsertResult {
-    /// The response was lost, so the object may have existed.
+    /// The response was lost or a server error, so the object may have existed.
     Unknown,
     Created,
 }

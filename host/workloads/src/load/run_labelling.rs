@@ -59,7 +59,7 @@ pub(super) fn track(
                 run,
                 run_namespace: scope.default_namespace(),
                 field_manager: (gate.load_objects().field_manager.clone())
-                    .filter(|manager| !field_managers::is_default(manager)),
+                    .unwrap_or_else(|| FIELD_MANAGER.to_owned()),
                 gate: Arc::clone(gate),
             };
             Box::new(TrackedSource::new(source, tracker))
@@ -81,8 +81,8 @@ struct Tracker {
     labeller: Labeller,
     run: RunId,
     run_namespace: String,
-    /// The field manager that results from the load's user agent, unless it is a default.
-    field_manager: Option<String>,
+    /// The field manager that results from the load's user agent.
+    field_manager: String,
     gate: Arc<Gate>,
 }
 
@@ -232,12 +232,18 @@ impl Tracker {
         }
     }
 
-    /// Returns the field manager of a request, if a cleanup would not recognise it.
-    fn custom_manager(&self, state: &TemplateState, path: &str) -> Option<String> {
+    fn manager(&self, state: &TemplateState, path: &str) -> String {
         field_managers::from_path(path)
             .or_else(|| state.field_manager.clone())
-            .or_else(|| self.field_manager.clone())
-            .filter(|manager| manager != FIELD_MANAGER)
+            .unwrap_or_else(|| self.field_manager.clone())
+    }
+
+    /// Returns the field manager of a request, if a cleanup would not recognise it.
+    fn custom_manager(&self, state: &TemplateState, path: &str) -> Option<String> {
+        let manager = self.manager(state, path);
+        let is_known = manager == FIELD_MANAGER
+            || (manager == self.field_manager && field_managers::is_default(&manager));
+        (!is_known).then_some(manager)
     }
 
     fn inspect_path(&self, state: &TemplateState, path: &[u8]) -> InspectedPath {
@@ -304,7 +310,10 @@ impl Tracker {
                 state.has_unlabelled_upserts = true;
                 if state.method == Method::PUT && state.recorded.as_ref() != Some(collection) {
                     state.recorded = Some(collection.clone());
-                    add_resource(&mut self.gate.load_objects().replaced, &collection.resource);
+                    let mut objects = self.gate.load_objects();
+                    if !objects.containers.defines(&collection.resource) {
+                        add_resource(&mut objects.replaced, &collection.resource);
+                    }
                 }
             }
         }
@@ -317,6 +326,12 @@ impl Tracker {
         else {
             return false;
         };
+        // The deletion of the run's CRD needs no label, if the cleanup recognises the field manager.
+        let has_own_definition =
+            (self.gate.load_objects().containers).defines(&collection.resource);
+        if has_own_definition && self.custom_manager(state, path).is_none() {
+            return true;
+        }
         let is_created = result == UpsertResult::Created;
         if is_created && state.upsert_collection.as_ref() != Some(&collection) {
             self.record(&collection, Creations::Accepted);
@@ -326,7 +341,7 @@ impl Tracker {
         let target = UpsertTarget {
             run: self.run.clone(),
             collection,
-            field_manager: self.custom_manager(state, path),
+            field_manager: self.manager(state, path),
         };
         let is_recorded = self.gate.ledger().upserts().record(target, name, result);
         if is_created {

@@ -22,6 +22,8 @@ use crate::api::{
 const CHECK_DELAY: Duration = Duration::from_secs(1);
 /// Each attempt to empty a namespace lists every kind.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
+/// kube-controller-manager publishes this ConfigMap in every namespace.
+const ROOT_CA_PATH: &str = "/api/v1/namespaces/default/configmaps/kube-root-ca.crt";
 
 /// What the cleanup knows about kube-controller-manager.
 #[derive(Clone, Copy, Debug, Default)]
@@ -83,16 +85,30 @@ impl ControllerManager {
                 Self::Present
             }
             Self::Unknown => Self::Silent { since: now },
-            Self::Silent { since } if now >= since + CHECK_DELAY => {
-                let check = cleaner.cluster.has_controller_manager();
-                match with_deadline(cleaner.deadline, check).await {
-                    Ok(false) => Self::Missing { next_attempt: now },
-                    Err(failure) if is_transient(&failure) => Self::Silent { since: now },
-                    Ok(true) | Err(_) => Self::Present,
-                }
-            }
+            Self::Silent { since } if now >= since + CHECK_DELAY => Self::check(cleaner).await,
+            // A controller manager may have started since the last attempt.
+            Self::Missing { next_attempt } if now >= next_attempt => Self::check(cleaner).await,
             unchanged => unchanged,
         };
+    }
+
+    /// One controller may be disabled, or its object may have been deleted, so the objects of two controllers must be absent.
+    async fn check(cleaner: &Cleaner) -> Self {
+        let has_any_object = async {
+            match cleaner.cluster.get_json(ROOT_CA_PATH).await {
+                Err(failure) if failure.code == Code::NotFound => {
+                    cleaner.cluster.has_controller_manager().await
+                }
+                result => result.map(|_| true),
+            }
+        };
+        let result = with_deadline(cleaner.deadline, has_any_object).await;
+        let now = Instant::now();
+        match result {
+            Ok(false) => Self::Missing { next_attempt: now },
+            Err(failure) if is_transient(&failure) => Self::Silent { since: now },
+            Ok(true) | Err(_) => Self::Present,
+        }
     }
 }
 

@@ -12,8 +12,7 @@ use super::{
 };
 use crate::{
     access::{
-        field_managers::{LABELLING_MANAGER, entries, is_default, manager},
-        ledger::{Creations, Writer},
+        field_managers::{LABELLING_MANAGER, entries, manager},
         load_objects::Collection,
         request_body::CREATED_BY_LOAD,
         run_id::{CREATED_BY_LABEL, RUN_LABEL},
@@ -30,136 +29,179 @@ use crate::{
 
 /// The number of objects after which the progress is checked.
 const CHUNK_SIZE: usize = 256;
+const NEXT_STEP: &str = "no cleanup can find them, so check them and delete them yourself";
 
-#[derive(Clone)]
-struct CreatedObject {
-    name: String,
-    /// `None` if the collection cannot be listed.
-    uid: Option<String>,
+/// Who has created the object that now has the name of an upsert.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Origin {
+    Load {
+        uid: Option<String>,
+    },
+    /// The object is gone, has a run label, or is evidently foreign.
+    Irrelevant,
+    Uncertain,
 }
 
-/// Returns a message for each collection in which objects remain without the label. No later cleanup could find these
-/// objects, so `timeout` limits only the time without progress.
+/// Returns messages that name the objects that remain without the label. No later cleanup could find these objects, so
+/// `timeout` limits only the time without progress.
 pub async fn label_upserts(
     cluster: &Cluster,
     ledger: &SharedLedger,
     timeout: Duration,
 ) -> Vec<String> {
-    let targets = std::mem::take(&mut ledger.upserts().targets);
+    // The record remains until a collection is finished, so that a forced exit can name its objects.
+    let targets = ledger.upserts().targets.clone();
     let (mut deadline, mut errors) = (Instant::now() + timeout, Vec::new());
-    for (target, names) in targets {
-        let Collection {
-            resource,
-            namespace,
-        } = &target.collection;
-        let objects = find_created(cluster, &target, &names, deadline).await;
-        if !objects.is_empty() {
-            ledger.update(|ledger| {
-                ledger.record(Writer::Load, resource, namespace, Creations::Accepted);
-            });
-        }
-        let (mut unlabelled, mut first_failure) = (Vec::new(), None);
-        for chunk in objects.chunks(CHUNK_SIZE) {
-            let results = map_concurrently(chunk.to_vec(), |object| {
+    for (target, results) in targets {
+        let listing = list_origins(cluster, &target, &results, deadline).await;
+        let (mut uncertain, mut failed, mut first_failure) = (Vec::new(), Vec::new(), None);
+        for chunk in Vec::from_iter(results).chunks(CHUNK_SIZE) {
+            let outcomes = map_concurrently(chunk.to_vec(), |(name, result)| {
                 let (cluster, target) = (cluster.clone(), target.clone());
-                async move { (label(&cluster, &target, &object, deadline).await, object) }
-            });
-            for (result, object) in results.await {
-                match result {
-                    Ok(()) => deadline = Instant::now() + timeout,
-                    Err(failure) => {
-                        first_failure.get_or_insert(failure);
-                        unlabelled.push(full_name(namespace, &object.name));
-                    }
+                let listed = match &listing {
+                    Ok(origins) => Ok(origins.get(&name).cloned().unwrap_or(Origin::Irrelevant)),
+                    Err(failure) => Err(failure.clone()),
+                };
+                async move {
+                    let labelling = label(&cluster, &target, &name, result, listed, deadline);
+                    (labelling.await, name)
                 }
+            });
+            for (outcome, name) in outcomes.await {
+                match outcome {
+                    Ok(Origin::Uncertain) => uncertain.push(name),
+                    Err(failure) if failure.code != Code::NotFound => {
+                        first_failure.get_or_insert(failure);
+                        failed.push(name);
+                        continue;
+                    }
+                    Ok(_) | Err(_) => {}
+                }
+                deadline = Instant::now() + timeout;
             }
         }
         if let Some(failure) = first_failure {
-            unlabelled.sort();
             errors.push(format!(
-                "cannot add the run label to {resource} {}, which the load created: {failure}; no cleanup can find them, so delete them yourself",
-                join_names(&unlabelled)
+                "cannot add the run label to {}, which the load may have created: {failure}; {NEXT_STEP}",
+                describe(&target.collection, &failed)
             ));
         }
+        if !uncertain.is_empty() {
+            errors.push(format!(
+                "cannot determine whether the load or another client has created {}; {NEXT_STEP}",
+                describe(&target.collection, &uncertain)
+            ));
+        }
+        ledger.upserts().targets.remove(&target);
     }
     errors
 }
 
-/// Returns the objects that need the label. If the list fails, as it does for a runner that may only write, the responses
-/// to the upserts are the only evidence.
-async fn find_created(
+/// Returns a message that names the objects that [`label_upserts`] has yet to label.
+pub fn describe_unlabelled_upserts(ledger: &SharedLedger) -> Option<String> {
+    let collections: Vec<String> = (ledger.upserts().targets.iter())
+        .map(|(target, results)| describe(&target.collection, results.keys()))
+        .collect();
+    (!collections.is_empty()).then(|| {
+        format!(
+            "the load may have created {} without the run label; {NEXT_STEP}",
+            join_names(&collections)
+        )
+    })
+}
+
+fn describe<'a>(collection: &Collection, names: impl IntoIterator<Item = &'a String>) -> String {
+    let mut names: Vec<String> = (names.into_iter())
+        .map(|name| full_name(&collection.namespace, name))
+        .collect();
+    names.sort();
+    format!("{} {}", collection.resource, join_names(&names))
+}
+
+/// Returns the origins of the existing objects, by name.
+async fn list_origins(
     cluster: &Cluster,
     target: &UpsertTarget,
-    names: &BTreeMap<String, UpsertResult>,
+    results: &BTreeMap<String, UpsertResult>,
     deadline: Instant,
-) -> Vec<CreatedObject> {
-    let add = |objects: &mut Vec<CreatedObject>, metadata: &Value| {
+) -> Result<BTreeMap<String, Origin>, ApiFailure> {
+    let add = |origins: &mut BTreeMap<String, Origin>, metadata: &Value| {
         let name = string_or_empty(&metadata["name"]);
-        let result = names.get(&name);
-        if result.is_some_and(|&result| needs_label(target, result, metadata)) {
-            let uid = metadata["uid"].as_str().map(str::to_owned);
-            objects.push(CreatedObject { name, uid });
+        if let Some(&result) = results.get(&name) {
+            origins.insert(name, Origin::new(target, result, metadata));
         }
     };
     let scope = Scope::namespace(&target.collection.namespace).labels(MATCH_ALL);
     let list = || fold_metadata(cluster, &target.collection.resource, &scope, deadline, add);
-    retry_until(deadline, list).await.unwrap_or_else(|_| {
-        let created = names
-            .iter()
-            .filter(|(_, result)| **result == UpsertResult::Created);
-        let to_object = |(name, _): (&String, _)| CreatedObject {
-            name: name.clone(),
-            uid: None,
-        };
-        created.map(to_object).collect()
-    })
+    retry_until(deadline, list).await
 }
 
-/// Another client may have created an object of the same name after the load's object was deleted.
-fn needs_label(target: &UpsertTarget, result: UpsertResult, metadata: &Value) -> bool {
-    let is_own = |name: &str| match &target.field_manager {
-        Some(own) => name == own,
-        None => is_default(name),
-    };
-    let managers: Vec<&str> = entries(metadata).map(manager).collect();
-    let is_of_run = match result {
-        UpsertResult::Created => managers.is_empty() || managers.into_iter().any(is_own),
-        // An object from the second in which the run started may be older than the run.
-        UpsertResult::Unknown => {
-            let times = creation_second(metadata).zip(target.run.start_second());
-            times.is_some_and(|(created, start)| created > start)
-                && !managers.is_empty()
-                && managers.into_iter().all(is_own)
+impl Origin {
+    /// Only the response `201 Created` is proof. The field manager must confirm it, because another client may have created
+    /// an object of the same name after the load's object was deleted.
+    fn new(target: &UpsertTarget, result: UpsertResult, metadata: &Value) -> Self {
+        let mut managers = entries(metadata).map(manager).peekable();
+        let may_be_written =
+            managers.peek().is_none() || managers.any(|name| name == target.field_manager);
+        let is_older = (creation_second(metadata).zip(target.run.start_second()))
+            .is_some_and(|(created, start)| created < start);
+        match result {
+            _ if !metadata["labels"][RUN_LABEL].is_null() => Self::Irrelevant,
+            UpsertResult::Created if may_be_written => Self::Load {
+                uid: metadata["uid"].as_str().map(str::to_owned),
+            },
+            UpsertResult::Unknown if is_older || !may_be_written => Self::Irrelevant,
+            UpsertResult::Created | UpsertResult::Unknown => Self::Uncertain,
         }
-    };
-    is_of_run && metadata["labels"][RUN_LABEL].is_null()
+    }
 }
 
+/// Labels an object if the load has created it, and returns its origin.
 async fn label(
     cluster: &Cluster,
     target: &UpsertTarget,
-    object: &CreatedObject,
+    name: &str,
+    result: UpsertResult,
+    listed: Result<Origin, ApiFailure>,
     deadline: Instant,
-) -> Result<(), ApiFailure> {
-    let labels = json!({RUN_LABEL: target.run.as_str(), CREATED_BY_LABEL: CREATED_BY_LOAD});
-    let mut patch = json!({"metadata": {"labels": labels}});
-    if let Some(uid) = &object.uid {
-        // The server rejects the patch if the object has been replaced.
-        patch["metadata"]["uid"] = uid.as_str().into();
+) -> Result<Origin, ApiFailure> {
+    let Collection {
+        resource,
+        namespace,
+    } = &target.collection;
+    let patch = |body: Value| {
+        PreparedRequest::patch(
+            resource,
+            namespace,
+            name,
+            "",
+            PatchType::Merge,
+            body.to_string(),
+        )
+        .map(|request| request.with_field_manager(LABELLING_MANAGER))
+    };
+    let origin = match listed {
+        // A runner may have only the permission to write. The dry run of an empty patch returns the object.
+        Err(failure) if failure.code == Code::Forbidden => {
+            let request = patch(json!({}))?.dry_run();
+            let body = with_deadline(deadline, cluster.send(&request)).await?;
+            serde_json::from_slice(&body).map_or(Origin::Uncertain, |object: Value| {
+                Origin::new(target, result, &object["metadata"])
+            })
+        }
+        listed => listed?,
+    };
+    if let Origin::Load { uid } = &origin {
+        let labels = json!({RUN_LABEL: target.run.as_str(), CREATED_BY_LABEL: CREATED_BY_LOAD});
+        let mut metadata = json!({"labels": labels});
+        if let Some(uid) = uid {
+            // The server rejects the patch if the object has been replaced.
+            metadata["uid"] = uid.as_str().into();
+        }
+        let request = patch(json!({"metadata": metadata}))?;
+        with_deadline(deadline, cluster.send(&request)).await?;
     }
-    let request = PreparedRequest::patch(
-        &target.collection.resource,
-        &target.collection.namespace,
-        &object.name,
-        "",
-        PatchType::Merge,
-        patch.to_string(),
-    )?
-    .with_field_manager(LABELLING_MANAGER);
-    match with_deadline(deadline, cluster.send(&request)).await {
-        Err(failure) if failure.code != Code::NotFound => Err(failure),
-        _ => Ok(()),
-    }
+    Ok(origin)
 }
 
 #[cfg(test)]
@@ -169,29 +211,32 @@ mod tests {
 
     #[test]
     fn labels_only_objects_that_the_load_has_created() {
+        use Origin::{Irrelevant, Uncertain};
         use UpsertResult::{Created, Unknown};
+        const LOAD: Origin = Origin::Load { uid: None };
         let target = UpsertTarget {
             run: RunId::new(1, 0),
             collection: Collection {
                 resource: Resource::unresolved("", "configmaps").into(),
                 namespace: "team".to_owned(),
             },
-            field_manager: Some("load".to_owned()),
+            field_manager: "load-0".to_owned(),
         };
         for (result, second, managers, expected) in [
-            (Created, 1, &["load"][..], true),
-            (Created, 2, &["load", "controller"], true),
-            (Created, 2, &["kubectl"], false),
-            (Unknown, 2, &["load"], true),
-            (Unknown, 1, &["load"], false),
-            (Unknown, 2, &["load", "kubectl"], false),
-            (Unknown, 2, &[], false),
+            (Created, 1, &["load-0"][..], LOAD),
+            (Created, 2, &["load-0", "controller"], LOAD),
+            (Created, 2, &["deployer-1"], Uncertain),
+            (Unknown, 0, &["load-0"], Irrelevant),
+            (Unknown, 1, &["load-0"], Uncertain),
+            (Unknown, 2, &["load-0"], Uncertain),
+            (Unknown, 2, &["deployer-1"], Irrelevant),
+            (Unknown, 2, &[], Uncertain),
         ] {
             let fields = Vec::from_iter(managers.iter().map(|name| json!({"manager": name})));
             let created = format!("1970-01-01T00:00:0{second}Z");
             let metadata = json!({"creationTimestamp": created, "managedFields": fields});
             assert_eq!(
-                needs_label(&target, result, &metadata),
+                Origin::new(&target, result, &metadata),
                 expected,
                 "{result:?} {metadata}"
             );

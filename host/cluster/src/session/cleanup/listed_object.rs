@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::{
     access::{
         field_managers::{Creator, was_adopted},
-        run_id::{RunId, SETUP_LABEL},
+        run_id::{GROUP_LABEL, RunId, SETUP_LABEL},
         run_start::creation_second,
     },
     api::json_accessors::{array_items, full_name, string_or_empty},
@@ -43,6 +43,7 @@ pub(crate) struct ListedObject {
     pub(super) creator: Creator,
     /// Whether a controller has added the owners to an object of another client.
     pub(super) is_adopted: bool,
+    pub(super) is_part_of_runner_group: bool,
     /// The value of [`SETUP_LABEL`].
     pub(super) setup_position: Option<u64>,
     resource_version: u64,
@@ -111,6 +112,7 @@ impl ListedObject {
             creation_ns: None,
             creator: Creator::Unknown,
             is_adopted: was_adopted(metadata),
+            is_part_of_runner_group: metadata["labels"][GROUP_LABEL].is_string(),
             setup_position: position.and_then(|text| text.parse().ok()),
             resource_version: text("resourceVersion").parse().unwrap_or_default(),
             is_selectable: run.is_label_of(metadata),

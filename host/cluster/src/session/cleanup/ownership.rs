@@ -14,6 +14,8 @@ use crate::access::field_managers::Creator;
 pub(super) struct Ownership {
     /// The run's objects and their dependents, including those that are gone.
     pub(super) run_uids: HashSet<String>,
+    /// The namespaces in which the run has had parts of a runner group.
+    pub(super) runner_namespaces: BTreeSet<String>,
     /// The run's objects whose deletion would delete foreign objects, each with a message that names these.
     pub(super) retained: Vec<(LeftoverObject, String)>,
     /// The retained objects and their dependents.
@@ -30,6 +32,9 @@ impl Inventory {
         for (_, object) in self.objects() {
             if object.creator != Creator::Other && !ownership.run_uids.contains(&object.uid) {
                 ownership.run_uids.insert(object.uid.clone());
+                if object.is_part_of_runner_group && !object.namespace.is_empty() {
+                    ownership.runner_namespaces.insert(object.namespace.clone());
+                }
             }
             if !object.owner_uids.is_empty() && !object.is_adopted {
                 dependents.push(object);

@@ -60,11 +60,6 @@ pub(super) fn conclude(
                 .deleted
                 .insert(resource.clone(), kind.deleted.len() as u64);
         }
-        for (namespace, _) in kind.deleted.iter().filter_map(|name| name.split_once('/')) {
-            if !inventory.containers.namespaces.contains(namespace) {
-                report.shared_namespaces.insert(namespace.to_owned());
-            }
-        }
         report.leftover_count += objects.len() as u64;
         let named = objects.values().take(MAX_NAMED_OBJECTS);
         report
@@ -81,6 +76,8 @@ pub(super) fn conclude(
             ));
         }
     }
+    report.runner_namespaces =
+        &inventory.ownership.runner_namespaces - &inventory.containers.namespaces;
     for (leftover, message) in &inventory.ownership.retained {
         report.leftover_count += 1;
         report.leftovers.push(leftover.clone());

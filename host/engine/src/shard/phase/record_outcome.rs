@@ -159,7 +159,7 @@ impl Phase {
         let creation = match status {
             201 => Creation::Certain,
             // An earlier attempt may have been executed although it failed.
-            _ if request.retries > 0 => Creation::Possible,
+            _ if request.had_server_error => Creation::Possible,
             200..300 if request.template.method != Method::POST => return,
             403 => Creation::Forbidden,
             400..500 => return,

@@ -48,6 +48,8 @@ pub(super) struct ActiveRequest {
     pub(super) read_delay: ReadDelay,
     pub(super) resends: u32,
     pub(super) retries: u32,
+    /// Whether an earlier attempt got a server error. Unlike a 429, this does not show that the server changed nothing.
+    pub(super) had_server_error: bool,
     /// The iteration of a workflow that this request is a step of.
     pub(super) iteration: Option<Iteration>,
     /// Set for a watch that is reopened if it ends before the phase does.
@@ -78,6 +80,7 @@ impl ActiveRequest {
             read_delay: ReadDelay::None,
             resends: 0,
             retries: 0,
+            had_server_error: false,
             iteration: None,
             reflector: None,
             tracked_watch: None,

@@ -136,6 +136,7 @@ impl Phase {
                 (ClientState::AwaitingRetry { since, completion }, Some(request)) => {
                     request.excluded_time += now - *since;
                     request.retries += 1;
+                    request.had_server_error |= completion.status >= 500;
                     if let Some(series) = self.recorder.series.get_mut(request.series) {
                         series.record_retry(completion.status);
                     }
