@@ -1,7 +1,9 @@
 //! The objects that generators create: how a run reports them, and what `cleanup` deletes.
 
 use kperf_control_plane::Client;
-use kperf_tests::{ClusterCli, Kperf, SimServer, eventually, kperf, plugin_build::scripted};
+use kperf_tests::{
+    ClusterCli, Kperf, SimServer, eventually, kperf, plugin_build::scripted, send_signal,
+};
 use serde_json::{Value, json};
 
 const MAPS: &str = "/api/v1/namespaces/ns-0/configmaps";
@@ -40,6 +42,11 @@ impl Fixture {
     fn objects(&self, path: &str) -> Vec<Value> {
         let list = self.client.get(path).unwrap().json();
         list["items"].as_array().cloned().unwrap_or_default()
+    }
+
+    fn create(&self, path: &str, object: &Value) {
+        let response = self.client.post(path, object).unwrap();
+        response.error_for_status().unwrap();
     }
 
     /// Writes a profile for the third-party generator to `p.yaml`.
@@ -173,6 +180,195 @@ fn names_the_created_objects_that_cannot_be_labelled() {
         assert!(output.contains("ns-0/lease-1"), "{output}");
         assert!(!output.contains("ns-0/lease-0,"), "{output}");
     }
+}
+
+fn write_request(verb: &str, manifest: &Value) -> Value {
+    json!([{"request": {"verb": verb, "manifest": manifest}}])
+}
+
+fn config_map(name: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"a": "b"}})
+}
+
+#[test]
+fn labels_nothing_if_the_list_fails() {
+    let fixture = Fixture::with_faults("respond=400:list:leases");
+    prepare_upserts(&fixture, "apply");
+    let output = fixture.cli().run("run p.yaml --yes --namespace ns-0");
+    let output = output.assert_exit_code(7).text();
+    assert!(output.contains("ns-0/lease-1, ns-0/lease-2"), "{output}");
+    let lease = fixture.client.get(&format!("{LEASES}/lease-1")).unwrap();
+    assert_eq!(lease.status, 200);
+    assert_eq!(lease.json()["metadata"]["labels"], Value::Null);
+}
+
+/// The failed list makes the run name every object that it may have created.
+#[test]
+fn apply_that_is_retried_after_a_429_has_a_known_result() {
+    let fixture = Fixture::with_faults("429=0.3:0s,seed=1,respond=400:list:configmaps");
+    let specs = json!([{"total": 30, "requests": write_request("apply", &config_map("cm-0"))}]);
+    let profile = json!({"version": 1, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let command = "run p.yaml --yes --namespace ns-0 --max-retries 50";
+    let report = fixture.cli().run_json(command);
+    assert!(
+        report["overall"]["counters"]["retries"].as_u64() > Some(0),
+        "{report}"
+    );
+    assert_eq!(finding(&report, "cleanup/left"), "");
+}
+
+#[test]
+fn labels_without_the_permission_to_read() {
+    let fixture = Fixture::with_faults("respond=403:list:leases:1");
+    prepare_upserts(&fixture, "apply");
+    let _ = fixture
+        .cli()
+        .run_json("run p.yaml --yes --namespace ns-0 --keep");
+    let leases = fixture.objects(LEASES);
+    let has_labels = leases
+        .iter()
+        .map(|lease| lease["metadata"]["labels"].is_object());
+    assert_eq!(Vec::from_iter(has_labels), [false, true, true]);
+}
+
+/// Another run, which has the same field manager, creates the object after the load's apply has failed.
+#[test]
+fn object_of_an_apply_with_an_unknown_result_is_named_and_kept() {
+    let fixture = Fixture::with_faults("respond=500:patch:configmaps:1");
+    let specs = json!([
+        {"total": 1, "requests": write_request("apply", &config_map("shared"))},
+        {"rate": 10, "total": 6000, "requests": write_request("create", &config_map("own"))},
+    ]);
+    let profile = json!({"version": 1, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let kubeconfig = fixture.server.kubeconfig();
+    let mut run = (fixture.kperf).start(&[
+        "run",
+        "p.yaml",
+        "--namespace=ns-0",
+        "--kubeconfig",
+        kubeconfig,
+    ]);
+    eventually("the second phase", || {
+        let count = fixture.objects(MAPS).len();
+        (count == 2).then_some(()).ok_or(count.to_string())
+    });
+    fixture.create(
+        &format!("{MAPS}?fieldManager=kperf-host"),
+        &config_map("shared"),
+    );
+    send_signal(run.id(), "INT");
+    let output = run.wait().text();
+    assert!(
+        output.contains("another client has created configmaps ns-0/shared"),
+        "{output}"
+    );
+    let maps = fixture.objects(MAPS);
+    let names: Vec<_> = maps.iter().map(|map| &map["metadata"]["name"]).collect();
+    assert_eq!(names, ["cm-0", "shared"]);
+}
+
+#[test]
+fn forced_exit_names_the_objects_that_lack_the_label() {
+    let fixture = Fixture::start();
+    let specs = json!([
+        {"total": 1, "requests": write_request("apply", &config_map("first"))},
+        {"rate": 10, "total": 6000, "requests": write_request("apply", &config_map("second"))},
+    ]);
+    let profile = json!({"version": 1, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let kubeconfig = fixture.server.kubeconfig();
+    let mut run = (fixture.kperf).start(&[
+        "run",
+        "p.yaml",
+        "--namespace=ns-0",
+        "--kubeconfig",
+        kubeconfig,
+    ]);
+    eventually("the second phase", || {
+        let count = fixture.objects(MAPS).len();
+        (count == 3).then_some(()).ok_or(count.to_string())
+    });
+    send_signal(fixture.server.id(), "STOP");
+    let stderr = run.force_exit().stderr;
+    send_signal(fixture.server.id(), "CONT");
+    assert!(
+        stderr.contains("may have created configmaps ns-0/first"),
+        "{stderr}"
+    );
+}
+
+#[test]
+fn objects_of_the_runs_crd_need_no_label() {
+    let fixture = Fixture::start();
+    let schema = json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true});
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "gadgets.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Cluster", "names": {"plural": "gadgets", "kind": "Gadget"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": schema}}],
+        },
+    });
+    let gadget = json!({"apiVersion": "example.com/v1", "kind": "Gadget", "metadata": {"name": "a"}, "spec": {"size": 1}});
+    let specs = json!([{"total": 1, "requests": write_request("apply", &gadget)}]);
+    let profile = json!({"version": 1, "setup": [{"manifest": definition}], "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let _ = fixture.cli().run_json("run p.yaml");
+    let report = fixture.cli().run_json("run p.yaml --keep");
+    let gadgets = fixture.objects("/apis/example.com/v1/gadgets");
+    assert_eq!(gadgets.len(), 1, "{report}");
+    assert_eq!(gadgets[0]["metadata"]["labels"], Value::Null);
+}
+
+#[test]
+fn cleanup_keeps_the_runners_namespace_after_a_run_without_runners() {
+    let fixture = Fixture::start();
+    let metadata = json!({"name": "runners", "labels": {"kperf-host.io/runner-groups": "true"}});
+    fixture.create("/api/v1/namespaces", &json!({"metadata": metadata}));
+    let specs = json!([{"total": 1, "requests": write_request("create", &config_map("own"))}]);
+    let profile = json!({"version": 1, "cleanup": false, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    fixture.clean_up(&fixture.cli().run_json("run p.yaml --namespace runners"));
+    let status = |path| fixture.client.get(path).unwrap().status;
+    assert_eq!(status("/api/v1/namespaces/runners/configmaps/own"), 404);
+    assert_eq!(status("/api/v1/namespaces/runners"), 200);
+}
+
+#[test]
+fn finalizer_remains_if_the_root_ca_shows_a_controller_manager() {
+    let fixture = Fixture::start();
+    let mut protected = config_map("protected");
+    protected["metadata"]["finalizers"] = json!(["kubernetes.io/pv-protection"]);
+    let specs = json!([{"total": 1, "requests": write_request("create", &protected)}]);
+    let profile = json!({"version": 1, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let _ = fixture.cli().run_json("run p.yaml --namespace ns-0");
+    assert_eq!(fixture.objects(MAPS).len(), 1);
+
+    let root_ca = config_map("kube-root-ca.crt");
+    fixture.create("/api/v1/namespaces/default/configmaps", &root_ca);
+    let command = "run p.yaml --namespace ns-0 --cleanup-timeout 6s";
+    let _ = fixture.cli().run(command).assert_exit_code(7);
+    assert_eq!(fixture.objects(MAPS).len(), 2);
+}
+
+#[test]
+fn workload_needs_consent_if_the_search_for_adoptions_fails() {
+    let fixture = Fixture::with_faults("respond=400:list:pods");
+    let labels = json!({"app": "web"});
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let replica_set = json!({
+        "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web"},
+        "spec": {"selector": {"matchLabels": labels}, "template": template},
+    });
+    let specs = json!([{"total": 1, "requests": write_request("create", &replica_set)}]);
+    let profile = json!({"version": 1, "specs": specs});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    (fixture.cli().run("run p.yaml --namespace ns-0"))
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["cannot check", "add --yes"]);
 }
 
 #[test]

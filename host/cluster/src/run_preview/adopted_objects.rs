@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{AffectedObject, Effect, Evidence, Inspector};
+use super::{AffectedObject, Effect, Evidence, Inspector, affected_objects::PREFERRED_GETS};
 use crate::{
     access::grant::{Request, Verb},
-    api::{is_namespace_name, json_accessors::string_or_empty},
-    session::cleanup::{Orphans, may_adopt},
+    api::{
+        is_namespace_name,
+        json_accessors::{array_items, string_or_empty},
+    },
+    session::cleanup::{Orphans, adopted_resource, may_adopt},
 };
 
 /// Bounds the memory that an untrusted plugin can make the host use, together with [`MAX_WORKLOAD_BYTES`].
@@ -56,35 +59,58 @@ impl Workloads {
 }
 
 impl Inspector {
-    /// Returns at most one object for each workload.
+    /// Returns at most one object for each workload, and an unverified entry for a namespace that cannot be searched.
     pub(super) async fn adopted_objects(&self, workloads: &Workloads) -> Vec<AffectedObject> {
         let (mut orphans, mut adopted) = (Orphans::default(), Vec::new());
-        let mut namespaces = BTreeSet::from_iter(workloads.0.iter().map(|(name, _)| name));
+        let mut namespaces = BTreeSet::from_iter(workloads.0.iter().map(|(name, _)| name.as_str()));
+        self.remove_missing(&mut namespaces).await;
+        for (namespace, fields) in &workloads.0 {
+            if !namespaces.contains(namespace.as_str()) {
+                continue;
+            }
+            let workload: Value = serde_json::from_str(fields).unwrap_or_default();
+            let found = orphans.find_adopted_by(&self.cluster, &workload);
+            let (evidence, name) = match self.query(found).await {
+                Ok(None) => continue,
+                Ok(Some(object)) => {
+                    let name = object.rsplit('/').next().unwrap_or_default();
+                    (Evidence::Addressed, name.to_owned())
+                }
+                Err(failure) => {
+                    namespaces.remove(namespace.as_str());
+                    (
+                        Evidence::Unverified(failure.code.to_string()),
+                        "*".to_owned(),
+                    )
+                }
+            };
+            adopted.push(AffectedObject {
+                evidence,
+                effect: Effect::Modify,
+                resource: adopted_resource(&workload).to_string(),
+                namespace: namespace.clone(),
+                name,
+            });
+        }
+        adopted
+    }
+
+    /// A benchmark needs no permission to search the namespaces that it has yet to create.
+    async fn remove_missing(&self, namespaces: &mut BTreeSet<&str>) {
+        // One request for each of many namespaces would exceed the timeout.
+        if namespaces.len() > PREFERRED_GETS
+            && let Ok(list) = self.get_json("/api/v1/namespaces").await
+        {
+            let existing: BTreeSet<&str> = array_items(&list["items"])
+                .filter_map(|namespace| namespace["metadata"]["name"].as_str())
+                .collect();
+            namespaces.retain(|name| existing.contains(name));
+            return;
+        }
         for name in namespaces.clone() {
-            // A benchmark needs no permission to search the namespaces that it has yet to create.
             if self.is_missing(&format!("/api/v1/namespaces/{name}")).await {
                 namespaces.remove(name);
             }
         }
-        let existing = workloads
-            .0
-            .iter()
-            .filter(|(name, _)| namespaces.contains(name));
-        for (namespace, fields) in existing {
-            let workload: Value = serde_json::from_str(fields).unwrap_or_default();
-            let found = orphans.find_adopted_by(&self.cluster, &workload);
-            let Ok(found) = self.query(found).await else {
-                break;
-            };
-            let parts = found.as_deref().and_then(|object| object.split_once(' '));
-            adopted.extend(parts.map(|(resource, full_name)| AffectedObject {
-                evidence: Evidence::Addressed,
-                effect: Effect::Modify,
-                resource: resource.to_owned(),
-                namespace: namespace.clone(),
-                name: full_name.rsplit('/').next().unwrap_or_default().to_owned(),
-            }));
-        }
-        adopted
     }
 }

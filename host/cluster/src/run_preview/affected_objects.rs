@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Up to this many objects are fetched individually, which is cheaper for the server than a list of unknown size.
-const PREFERRED_GETS: usize = 16;
+pub(super) const PREFERRED_GETS: usize = 16;
 /// Maximum number of individual GET requests if the user has no permission to list.
 const MAX_GETS: usize = 500;
 /// With more namespaces than this, one cluster-wide list replaces the per-namespace lists.

@@ -54,6 +54,7 @@ use crate::{
 };
 
 pub use crate::session::run_objects::RunObjects;
+pub(crate) use adoption::adopted_resource;
 pub use adoption::{Orphans, may_adopt};
 pub use count_objects::count_remaining;
 pub(super) use deletion::delete_each;
@@ -62,7 +63,7 @@ pub use find_runner_groups::{StartedGroup, started_groups};
 pub use find_runs::{FoundRun, FoundRuns, find_runs, find_runs_in};
 pub use gap::is_inaccessible;
 pub(super) use label_search::{discover, map_concurrently, review_permission};
-pub use label_upserts::label_upserts;
+pub use label_upserts::{describe_unlabelled_upserts, label_upserts};
 pub(crate) use listed_object::{ListedObject, namespace_deletion_status};
 pub use terminating_namespaces::is_empty_behind_discovery;
 
@@ -93,8 +94,8 @@ impl fmt::Display for LeftoverObject {
 pub struct CleanupReport {
     /// Number of deleted objects, by resource.
     pub deleted: BTreeMap<String, u64>,
-    /// The namespaces that the run did not create, and in which objects were deleted.
-    pub shared_namespaces: BTreeSet<String>,
+    /// The namespaces that the run did not create, and in which it had parts of a runner group.
+    pub runner_namespaces: BTreeSet<String>,
     /// Objects that still exist, at most 100 per resource.
     pub leftovers: Vec<LeftoverObject>,
     /// Total number of objects that still exist.

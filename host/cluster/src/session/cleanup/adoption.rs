@@ -45,6 +45,15 @@ pub fn may_adopt(group: &str, kind: &str) -> bool {
     )
 }
 
+/// Returns the resource of the objects that a workload adopts.
+pub(crate) fn adopted_resource(workload: &Value) -> Resource {
+    if workload["kind"] == "Deployment" {
+        replica_sets()
+    } else {
+        pods()
+    }
+}
+
 /// The metadata of the objects without a controller, by resource and namespace. Each collection is listed once.
 #[derive(Debug, Default)]
 pub struct Orphans(BTreeMap<(String, String), Vec<Value>>);
@@ -56,11 +65,7 @@ impl Orphans {
         cluster: &Cluster,
         workload: &Value,
     ) -> Result<Option<String>, ApiFailure> {
-        let resource = if workload["kind"] == "Deployment" {
-            replica_sets()
-        } else {
-            pods()
-        };
+        let resource = adopted_resource(workload);
         let namespace = string_or_empty(&workload["metadata"]["namespace"]);
         let orphans = match self.0.entry((resource.to_string(), namespace.clone())) {
             Entry::Occupied(entry) => entry.into_mut(),
