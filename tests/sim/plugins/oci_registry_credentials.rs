@@ -89,6 +89,27 @@ fn credentials_are_not_sent_to_redirect_target() {
     );
 }
 
+#[test]
+fn rejects_an_index_that_names_a_tag_instead_of_a_digest() {
+    let registry = MockServer::start(|request| {
+        let body = match request.contains("/manifests/1 ") {
+            true => r#"{"manifests": [{"digest": "latest"}]}"#,
+            false => "{}",
+        };
+        let length = body.len();
+        format!("200 OK\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n{body}")
+    });
+    let kperf = kperf!();
+    let reference = format!("oci://{}/a:1", registry.address);
+    let mut command = kperf.command(&["plugin", "pull", &reference]);
+    command.env("KPERF_CACHE_DIR", kperf.path("cache"));
+    kperf_tests::ChildProcess::start(command)
+        .wait()
+        .assert_exit_code(5)
+        .assert_stderr_contains(&["only sha256 digests are supported"]);
+    assert_eq!(registry.requests.lock().unwrap().len(), 1);
+}
+
 /// The keys and files follow containers-auth.json(5).
 #[test]
 fn uses_most_specific_registry_credentials() {

@@ -12,7 +12,7 @@ mod reference;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use kperf_cluster::api::chunked_payload::sha256;
 use kperf_process::{blocking_runtime::BlockingRuntime, terminal};
 use kperf_runtime::{Limits, Plugin};
@@ -23,7 +23,10 @@ use self::{
     artifact::ManifestTarget,
     cache::Cache,
     client::{Client, MAX_MANIFEST_BYTES, RegistryError},
+    reference::check_digest,
 };
+
+const MAX_INDEX_DEPTH: usize = 4;
 
 /// A component from a registry.
 #[derive(Debug)]
@@ -96,18 +99,8 @@ impl<'a> Fetcher<'a> {
     }
 
     async fn run(mut self) -> anyhow::Result<FetchedComponent> {
-        let (digest, mut manifest) = self.manifest(self.reference).await?;
-        let component = loop {
-            let content = artifact::parse_manifest(&manifest);
-            match content.with_context(|| self.reference.to_string())? {
-                ManifestTarget::Component(component) => break component,
-                ManifestTarget::Manifest(wasm_digest) => {
-                    (_, manifest) = self
-                        .manifest(&self.reference.with_digest(&wasm_digest))
-                        .await?;
-                }
-            }
-        };
+        let (digest, manifest) = self.manifest(self.reference).await?;
+        let component = self.component_digest(manifest).await?;
         let max_bytes = Limits::default().component_bytes;
         let component = match self.cache.blob(&component, max_bytes) {
             Some(cached) => cached,
@@ -118,6 +111,27 @@ impl<'a> Fetcher<'a> {
             }
         };
         Ok(FetchedComponent { digest, component })
+    }
+
+    /// Follows the indexes to the manifest of the component.
+    async fn component_digest(&mut self, mut manifest: Vec<u8>) -> anyhow::Result<String> {
+        let (reference, mut depth) = (self.reference, 0);
+        loop {
+            let target = artifact::parse_manifest(&manifest);
+            let digest = match target.with_context(|| reference.to_string())? {
+                ManifestTarget::Component(digest) => return Ok(digest),
+                ManifestTarget::Manifest(digest) => digest,
+            };
+            depth += 1;
+            ensure!(
+                depth <= MAX_INDEX_DEPTH,
+                "{reference}: more than {MAX_INDEX_DEPTH} nested indexes; use the digest of the plugin's manifest"
+            );
+            // The registry would treat any other text as a tag, whose content cannot be verified.
+            check_digest(&digest)
+                .with_context(|| format!("{reference}: invalid digest in the index"))?;
+            (_, manifest) = self.manifest(&reference.with_digest(&digest)).await?;
+        }
     }
 
     /// Returns the digest and the bytes of a manifest.
@@ -175,4 +189,37 @@ fn block_on<T: Send>(future: impl Future<Output = anyhow::Result<T>> + Send) -> 
 /// Formats the digest of `bytes` as in manifests and references.
 fn digest(bytes: &[u8]) -> String {
     format!("sha256:{}", sha256(bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// All content is cached, so the fetch sends no request.
+    fn fetch_through_indexes(count: usize) -> anyhow::Result<FetchedComponent> {
+        let directory = tempfile::tempdir()?;
+        let cache = Cache(Some(directory.path().to_owned()));
+        let store = |content: &str| {
+            let digest = digest(content.as_bytes());
+            cache.store_blob(&digest, content.as_bytes());
+            digest
+        };
+        let layer = json!({"mediaType": "application/wasm", "digest": store("component")});
+        let mut top = store(&json!({"layers": [layer]}).to_string());
+        for _ in 0..count {
+            top = store(&json!({"manifests": [{"digest": top}]}).to_string());
+        }
+        let reference = format!("oci://registry.invalid/a@{top}").parse()?;
+        block_on(Fetcher::new(&reference, cache).run())
+    }
+
+    #[test]
+    fn limits_the_depth_of_nested_indexes() {
+        let fetched = fetch_through_indexes(MAX_INDEX_DEPTH).unwrap();
+        assert_eq!(fetched.component, b"component");
+        let error = fetch_through_indexes(MAX_INDEX_DEPTH + 1).unwrap_err();
+        assert!(error.to_string().contains("nested indexes"), "{error}");
+    }
 }

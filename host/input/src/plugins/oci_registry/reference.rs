@@ -47,6 +47,18 @@ impl FromStr for Reference {
     }
 }
 
+pub(super) fn check_digest(digest: &str) -> anyhow::Result<()> {
+    let hex = digest
+        .strip_prefix("sha256:")
+        .context("only sha256 digests are supported")?;
+    let is_hex = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    ensure!(
+        hex.len() == 64 && hex.bytes().all(is_hex),
+        "a digest must have 64 lower-case hexadecimal digits"
+    );
+    Ok(())
+}
+
 fn parse(text: &str) -> anyhow::Result<Reference> {
     let name = text
         .strip_prefix(SCHEME)
@@ -56,14 +68,7 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
         None => (name, None),
     };
     if let Some(digest) = &digest {
-        let hex = digest
-            .strip_prefix("sha256:")
-            .context("only sha256 digests are supported")?;
-        let is_hex = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-        ensure!(
-            hex.len() == 64 && hex.bytes().all(is_hex),
-            "a digest must have 64 lower-case hexadecimal digits"
-        );
+        check_digest(digest)?;
     }
     let (host, path) = name
         .split_once('/')
