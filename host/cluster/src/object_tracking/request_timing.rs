@@ -2,7 +2,7 @@
 
 use std::{
     borrow::Cow,
-    collections::HashMap,
+    collections::{HashMap, hash_map::Entry},
     hash::{BuildHasher as _, RandomState},
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
@@ -117,18 +117,28 @@ impl RequestTimings {
     ) {
         let key = self.key(resource, namespace, name, uid);
         let mut timings = self.timings.lock();
-        if !timings.contains_key(&key) {
+        let Some(&RequestTiming { sent_ns, .. }) = timings.get(&key) else {
             return;
-        }
+        };
         let mut all_writes = self.writes.lock();
         let writes = all_writes.entry(key).or_default();
         record(writes);
         if writes.is_forgotten && writes.deleted.is_some() {
             all_writes.remove(&key);
             timings.remove(&key);
-            self.owners_sent_ns
-                .lock()
-                .remove(&self.hashers[0].hash_one((namespace, name)));
+            self.forget_owner(namespace, name, sent_ns);
+        }
+    }
+
+    /// Keeps the requests of other objects with the same name.
+    fn forget_owner(&self, namespace: &str, name: &str, sent_ns: u64) {
+        let key = self.hashers[0].hash_one((namespace, name));
+        let mut owners = self.owners_sent_ns.lock();
+        if let Entry::Occupied(mut entry) = owners.entry(key) {
+            entry.get_mut().retain(|&other_ns| other_ns != sent_ns);
+            if entry.get().is_empty() {
+                entry.remove();
+            }
         }
     }
 

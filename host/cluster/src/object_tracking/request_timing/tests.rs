@@ -76,3 +76,25 @@ fn finds_the_request_of_an_owner_by_name() {
     assert_eq!(timings.owner_sent_ns("a", "web-10-5d8f-x", 7), Some(3));
     assert_eq!(timings.owner_sent_ns("b", "web-1-5d8f-x", 7), None);
 }
+
+#[test]
+fn forgetting_an_owner_keeps_the_request_of_its_successor() {
+    let (timings, deployments) = (RequestTimings::default(), resource("deployments"));
+    let timing = |sent_ns| RequestTiming {
+        sent_ns,
+        response_ns: 9,
+    };
+    timings.record(&deployments, "a", "web", "old", timing(1));
+    timings.record(&deployments, "a", "web", "new", timing(3));
+    for (uid, expected) in [("old", Some(3)), ("new", None)] {
+        timings.record_write(&deployments, "a", "web", uid, |writes| {
+            writes.deleted = Some(Write {
+                timing: timing(2),
+                generation: 0,
+            });
+        });
+        timings.forget(&deployments, "a", "web", uid);
+        assert_eq!(timings.owner_sent_ns("a", "web-5d8f-x", 5), expected);
+    }
+    assert!(timings.owners_sent_ns.lock().is_empty());
+}
