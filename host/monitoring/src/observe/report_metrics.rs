@@ -35,6 +35,17 @@ pub struct Work {
     pub objects: u64,
 }
 
+impl Work {
+    #[must_use]
+    pub fn scaled(self, factor: f64) -> Self {
+        let scale = |count: u64| (count as f64 * factor).round() as u64;
+        Self {
+            requests: scale(self.requests),
+            objects: scale(self.objects),
+        }
+    }
+}
+
 impl std::ops::Add for Work {
     type Output = Self;
 

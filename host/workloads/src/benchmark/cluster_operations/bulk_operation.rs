@@ -1,6 +1,9 @@
 //! A benchmark's bulk operation: validates and forwards its operations, and reports its measurements as a phase.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
 use kperf_cluster::{
     Operation as ApiOperation, OperationType, Session,
@@ -12,9 +15,10 @@ use kperf_engine::{
     phase_result::counter,
 };
 use kperf_monitoring::server_metrics::request_labels::SeriesClasses;
+use kperf_report::Phase;
 use kperf_results::{names::code, report_builder::MeasuredPhase};
 use kperf_run::{
-    LiveThresholds, Observation, Run, count_work, output::run_exporters::IntervalSender,
+    LiveThresholds, Observation, Period, Run, count_work, output::run_exporters::IntervalSender,
 };
 use kperf_runtime::{
     Failure, async_trait,
@@ -59,6 +63,7 @@ pub(super) struct Bulks {
     thresholds: LiveThresholds,
     exporters: IntervalSender,
     observation: Option<Arc<Observation>>,
+    period: Period,
     classes: Arc<SeriesClasses>,
 }
 
@@ -73,6 +78,7 @@ impl Bulks {
             thresholds: run.thresholds.clone(),
             exporters: run.exporters.interval_sender(),
             observation: shared.observation.clone(),
+            period: run.period.clone(),
             classes: Arc::clone(&run.classes),
         }
     }
@@ -113,6 +119,7 @@ impl Bulks {
             _intervals: intervals,
             work,
             observation: self.observation.clone(),
+            period: self.period.clone(),
             classes: Arc::clone(&self.classes),
             earlier_pauses: self.recorder.pauses.total(),
             options: session_options,
@@ -138,6 +145,7 @@ struct PendingPhase {
     /// `None` if the bulk is set-up or cleanup.
     work: Option<MeasuredWork>,
     observation: Option<Arc<Observation>>,
+    period: Period,
     classes: Arc<SeriesClasses>,
     /// The sum of the process's pauses before the bulk.
     earlier_pauses: Duration,
@@ -159,7 +167,10 @@ impl PendingPhase {
         let mut phase = to_phase(&self.options, outcome);
         if self.work.is_none() {
             if let Some(observation) = &self.observation {
-                observation.add_unmeasured(count_work(&phase.report.series, &self.classes));
+                // The warm-up of a flow starts before the measured period, and ends within it.
+                let share = share_after(&phase.report, self.period.bounds().0);
+                let work = count_work(&phase.report.series, &self.classes);
+                observation.add_unmeasured(work.scaled(share));
             }
             phase = phase.into_setup();
         }
@@ -177,6 +188,13 @@ impl Drop for PendingPhase {
             self.report(&mut recording.take_outcome());
         }
     }
+}
+
+/// Returns the share of a phase's length that follows `start`.
+fn share_after(phase: &Phase, start: SystemTime) -> f64 {
+    let earlier = start.duration_since(UNIX_EPOCH + Duration::from_micros(phase.start_unix_us));
+    let length = Duration::from_nanos(phase.length_ns.max(1));
+    (1.0 - earlier.unwrap_or_default().div_duration_f64(length)).max(0.0)
 }
 
 pub(super) fn to_api_operation(operation: Operation) -> Result<ApiOperation, Failure> {
