@@ -8,6 +8,8 @@
   case: with total
   kinds: [search]
   inputs: {spec.duration: {at: spec}}
+- exempt: it needs a started program; `monitoring::observe_programs` and `tests/cluster/local_figures.rs` cover it
+  inputs: {operator.metrics.component: {at: operator/metrics}}
 - exempt: the description of a search is its result
   kinds: [search]
   inputs: {profile.description: {at: profile}, operator.operator: {at: operator}}
