@@ -59,7 +59,7 @@ pub fn run<W: Preflight + Workload>(
         .supervisor
         .is_none()
         .then(|| EarlyExit::allow(invocation));
-    let mut stops = Vec::from_iter(plans.iter().map(|(job, _)| job.stop.clone()));
+    let mut stops = Vec::from_iter(plans.iter().flat_map(|(job, _)| job.stops()));
     stops.push(stop.clone());
     let stages = || {
         let target = check(&mut plans, &choice, &stop, invocation, &live);

@@ -90,6 +90,9 @@ pub struct Job {
     pub supervisor: Option<Arc<dyn Supervisor>>,
     /// Ends the measurement early. Signals and thresholds trigger it.
     pub stop: StopSignal,
+    /// Terminates the runners of a group. Unlike `stop`, a threshold does not trigger it, because runners that accept
+    /// commands stop by themselves.
+    pub runner_stop: StopSignal,
     /// Receives the classes of the requests that the run sends.
     pub classes: Arc<SeriesClasses>,
 }
@@ -161,6 +164,7 @@ impl Job {
             measured: Vec::new(),
             supervisor: None,
             stop: StopSignal::new(),
+            runner_stop: StopSignal::new(),
             classes: Arc::default(),
         }
     }
@@ -175,6 +179,11 @@ impl Job {
         self.server = self.server.for_thresholds(specs);
         local_components::select_metrics(&mut self.observe, specs);
         self.measured = specs.to_vec();
+    }
+
+    /// The signals that end all work of the run, for a failure that voids it.
+    pub(super) fn stops(&self) -> [StopSignal; 2] {
+        [self.stop.clone(), self.runner_stop.clone()]
     }
 
     pub fn thresholds_and_measured(&self) -> Vec<ThresholdSpec> {

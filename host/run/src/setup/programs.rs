@@ -86,7 +86,7 @@ impl Programs {
             variables.substitute_declared_text(&text)
         };
         let programs = job.setup.programs().map(|spec| Program::new(spec, resolve));
-        let supervisor = Arc::new(Supervisor::new(job.stop.clone()));
+        let supervisor = Arc::new(Supervisor::new(job.stops()));
         let supervised = Arc::clone(&supervisor);
         let hooks = &job.invocation.exit_hooks;
         Ok(Self {

@@ -30,6 +30,7 @@ pub(super) struct Launch {
     /// Whether the command has other groups.
     pub(super) has_siblings: bool,
     pub(super) stop: StopSignal,
+    pub(super) runner_stop: StopSignal,
     pub(super) timeout: Timeout,
     pub(super) period: Period,
     pub(super) thresholds: LiveThresholds,
@@ -39,8 +40,7 @@ pub(super) struct Launch {
 
 impl Launch {
     pub(super) async fn run(self) -> Launched {
-        // Unlike `stop`, a threshold does not trigger this, because runners that accept commands stop by themselves.
-        let interrupt = StopSignal::new();
+        let interrupt = self.runner_stop.clone();
         signals::install(&interrupt, &self.invocation);
         let mut running = match Box::pin(self.create(&interrupt)).await {
             // The other groups may run for a long time.

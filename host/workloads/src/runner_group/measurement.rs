@@ -241,6 +241,7 @@ impl Measurement for GroupMeasurement {
             is_timed_from_launch: self.is_timed_from_launch(),
             has_siblings: Rc::strong_count(&self.workload.launcher) > 1,
             stop: run.job.stop.clone(),
+            runner_stop: run.job.runner_stop.clone(),
             timeout: run.timeout.clone(),
             period: run.period.clone(),
             thresholds: run.thresholds.clone(),

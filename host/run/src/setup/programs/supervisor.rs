@@ -42,16 +42,16 @@ pub(super) struct Supervisor {
     running: Mutex<Vec<Running>>,
     failure: OnceLock<Failure>,
     has_ended: AtomicBool,
-    stop: StopSignal,
+    stops: [StopSignal; 2],
 }
 
 impl Supervisor {
-    pub(super) fn new(stop: StopSignal) -> Self {
+    pub(super) fn new(stops: [StopSignal; 2]) -> Self {
         Self {
             running: Mutex::default(),
             failure: OnceLock::new(),
             has_ended: AtomicBool::new(false),
-            stop,
+            stops,
         }
     }
 
@@ -100,7 +100,7 @@ impl Supervisor {
         for program in running.iter_mut() {
             if let Some(status) = program.process.exit_status() {
                 self.record(program, &format!("exited early ({status})"));
-                self.stop.stop();
+                self.stops.iter().for_each(StopSignal::stop);
                 return false;
             }
         }
