@@ -2,9 +2,12 @@
 
 use std::path::{self, Path};
 
-use kperf_input::common_keys::{
-    CommonKeys,
-    control_plane::{ControlPlaneSpec, KEY},
+use kperf_input::{
+    common_keys::{
+        CommonKeys,
+        control_plane::{ControlPlaneSpec, KEY},
+    },
+    overrides::Overrides,
 };
 use kperf_launcher::{Component, Programs};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
@@ -15,7 +18,7 @@ use super::{Mode, Resolver, Warning, input_file::PluginInput};
 
 impl Resolver<'_> {
     /// Lets `--set` and `--vary` configure the control plane of a plugin whose file has no common keys.
-    pub(super) fn take_control_plane_overrides(
+    pub(super) fn configure_control_plane_for_plugin(
         &mut self,
         plugin: &Plugin,
         input: &mut PluginInput,
@@ -26,12 +29,21 @@ impl Resolver<'_> {
         {
             return Ok(());
         }
-        let mut overrides = self.request.parameters.sets.clone();
-        overrides.0.retain(|item| item.key() == KEY);
+        self.take_control_plane_overrides(&mut input.overrides)
+    }
+
+    /// Reads the key from the command line, and removes it from the `overrides` of the workload.
+    pub(super) fn take_control_plane_overrides(
+        &mut self,
+        overrides: &mut Overrides,
+    ) -> Result<(), ExitError> {
+        let mut own = self.request.parameters.sets.clone();
+        own.0.retain(|item| item.key() == KEY);
         // The format of the file may have put a prefix before the path.
-        (input.overrides.0)
-            .retain(|item| !overrides.0.iter().any(|own| item.path.ends_with(&own.path)));
-        self.control_plane = ControlPlaneSpec::from_overrides(&overrides).or_exit(Exit::Usage)?;
+        overrides
+            .0
+            .retain(|item| !own.0.iter().any(|own| item.path.ends_with(&own.path)));
+        self.control_plane = ControlPlaneSpec::from_overrides(&own).or_exit(Exit::Usage)?;
         Ok(())
     }
 

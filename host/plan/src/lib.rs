@@ -248,7 +248,7 @@ impl<'a> Resolver<'a> {
         let plugin = self.load_plugin(&input, |world| {
             world.is_generator() || world == World::Benchmark
         })?;
-        self.take_control_plane_overrides(&plugin, &mut input)?;
+        self.configure_control_plane_for_plugin(&plugin, &mut input)?;
         check_variables(&plugin, &input)?;
         if plugin.world() == World::Benchmark {
             self.benchmark(plugin, &input)

@@ -380,6 +380,11 @@ fn check_untrusted_file(
             "the runner group file in the ConfigMap has `observe`, which would send requests from this machine; use --observe instead"
         );
     }
+    if file.profile.common.control_plane.is_some() {
+        bail!(
+            "the runner group file in the ConfigMap has `controlPlane`, which configures programs on this machine; save the file locally"
+        );
+    }
     let requested = file.grants.iter().chain(&file.profile.common.grants);
     let missing: Vec<&Grant> = requested.filter(|grant| !granted.contains(grant)).collect();
     let mut flags = Vec::new();

@@ -217,6 +217,11 @@ impl Resolver<'_> {
                 "`operator` cannot have `thresholds` or `grants`; set `limits` or `grants` next to it"
             );
         }
+        if file.common.control_plane.is_some() {
+            bail_usage!(
+                "`operator` cannot have `controlPlane`; use `kperf-host search` with the operator file"
+            );
+        }
         job.setup = Setup::for_benchmark(
             &operator,
             &file.common,
@@ -240,8 +245,9 @@ impl Resolver<'_> {
     ) -> Result<(Job, StepWorkload), ExitError> {
         let request = self.request;
         if let Input::Plugin { name, .. } = &request.input {
-            let input = self.named_plugin(name, file)?;
+            let mut input = self.named_plugin(name, file)?;
             let plugin = self.load_plugin(&input, World::is_generator)?;
+            self.configure_control_plane_for_plugin(&plugin, &mut input)?;
             let profile = self.generator_profile(&plugin, &input)?;
             return self.request_steps(profile, options);
         }
@@ -275,12 +281,9 @@ impl Resolver<'_> {
             ),
             (None, None) => StepWorkload::None,
         };
-        if !request
-            .parameters
-            .to_overrides()
-            .or_exit(Exit::Usage)?
-            .is_empty()
-        {
+        let mut overrides = request.parameters.to_overrides().or_exit(Exit::Usage)?;
+        self.take_control_plane_overrides(&mut overrides)?;
+        if !overrides.is_empty() {
             bail_usage!(
                 "--set and --variables require --plugin, a load profile or an operator file"
             );

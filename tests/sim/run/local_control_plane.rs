@@ -118,6 +118,10 @@ fn rejects_commands_before_any_program_starts() {
     );
     kperf.write("load.yaml", LOAD);
     kperf.write(
+        "pod.yaml",
+        "{apiVersion: v1, kind: Pod, spec: {containers: [{name: a, image: a}]}}",
+    );
+    kperf.write(
         "key.yaml",
         &format!("{LOAD}controlPlane: {{apiserver: {{flags: {{v: 2}}}}}}\n"),
     );
@@ -165,6 +169,15 @@ fn rejects_commands_before_any_program_starts() {
             "run load.yaml --control-plane=bin --runner-image=a",
             "use --local",
         ),
+        (
+            "search pod.yaml --control-plane=bin --set=controlPlane.nodes=1",
+            "kwok/releases",
+        ),
+        (
+            "search --plugin=stale_get --set=controlPlane.nodes=1",
+            "add --control-plane",
+        ),
+        ("search key.yaml", "add --control-plane"),
         ("run load.yaml --envtest", "--control-plane"),
         ("run load.yaml --control-plane", "setup-envtest@latest use"),
         (

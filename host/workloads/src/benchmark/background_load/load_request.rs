@@ -216,6 +216,11 @@ pub(super) fn parse_profile(
         let reason = "a plugin's profile cannot contain `observe`; use --observe";
         return Err(invalid_load(name, reason));
     }
+    if parsed.profile.common.control_plane.is_some() {
+        let reason =
+            "a plugin's profile cannot contain `controlPlane`; only the user selects the target";
+        return Err(invalid_load(name, reason));
+    }
     if !parsed.profile.common.grants.is_empty() {
         return Err(invalid_load(
             name,
