@@ -26,7 +26,7 @@ setup:
         versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
         conversion: {strategy: Webhook, webhook: {conversionReviewVersions: [v1], clientConfig: {service: {namespace: a, name: a, path: /convert}}}}
     ready: {field: /spec/conversion/webhook/clientConfig/url}
-  - start: [./old, --metrics-bind-address=127.0.0.1:$port(metrics), --webhook-port=$port(webhooks), --health-probe-bind-address=0, --pprof-bind-address=127.0.0.1:$port(pprof)]
+  - start: [./old, --workers=10, --metrics-bind-address=127.0.0.1:$port(metrics), --webhook-port=$port(webhooks), --health-probe-bind-address=0, --pprof-bind-address=127.0.0.1:$port(pprof)]
     pprof: {url: 'http://127.0.0.1:$port(pprof)', profiles: [heap]}
     metrics: http://127.0.0.1:$port(metrics)/metrics
     webhooks: $port(webhooks)
@@ -47,11 +47,11 @@ variables: {manager: ./old}
 controlPlane: {controllerManager: false, scheduler: false}
 setup:
   - {file: config/crd/bases, literal: true}
-  - start: [$manager, --metrics-bind-address=127.0.0.1:$port(metrics), --webhook-port=0, --health-probe-bind-address=0, --pprof-bind-address=0]
+  - start: [$manager, --workers=10, --metrics-bind-address=127.0.0.1:$port(metrics), --webhook-port=0, --health-probe-bind-address=0, --pprof-bind-address=0]
     metrics: http://127.0.0.1:$port(metrics)/metrics
 manifest: {apiVersion: example.com/v1, kind: Widget, metadata: {name: widget-$index}, spec: {size: 3}}
-rate: 20
-count: 10
+rate: 5
+count: 5
 ready: {condition: Ready}
 ";
 
@@ -61,7 +61,8 @@ fn prepare(kperf: &Kperf, file: &str) -> String {
     kperf.write("test.yaml", file);
     let source = repo_root().join("tests/operator");
     copy_tree(&source.join("config"), &kperf.path("config"));
-    for (name, delay) in [("old", "0s"), ("equal", "0s"), ("slow", "400ms")] {
+    // The baseline has a delay too, so that the noise of a busy machine is a small part of its latency.
+    for (name, delay) in [("old", "2s"), ("equal", "2s"), ("slow", "8s")] {
         let linker_flags = format!("-X main.defaultReconcileDelay={delay}");
         let module = GoModule::from_sources(&source, "widget-operator", &linker_flags).unwrap();
         let built = module.programs(&[("operator", "kperf-widget-operator")]);
@@ -148,7 +149,7 @@ fn gate_fails_only_the_slow_build() {
         .args([
             "--repeat=3",
             "--column=create_to_ready p50",
-            "--tolerance=200%",
+            "--tolerance=50%",
         ]);
     let mut run = ChildProcess::start(command);
     // On a busy machine, all runs together may take longer than one wait.
