@@ -168,6 +168,7 @@ pub fn run(
 ) -> Result<FinishedRun, ExitError> {
     check_thresholds(&job, &benchmark, &job.thresholds).or_exit(Exit::Usage)?;
     grant_preflight::check(&job, &benchmark, &live)?;
+    missing_components::check(&job, &benchmark)?;
     job.access.targets_simulator |= benchmark
         .runners
         .as_ref()

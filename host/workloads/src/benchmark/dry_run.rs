@@ -25,7 +25,7 @@ use kperf_run::{
     signals::{self, EarlyExit},
 };
 
-pub(super) use self::silent::silent_declarations;
+pub(super) use self::silent::declarations_on_simulator;
 pub use self::silent::{validate_silently, writes};
 use self::{planner::Planner, targets::Targets};
 use super::{

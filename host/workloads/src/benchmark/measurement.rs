@@ -20,7 +20,6 @@ use super::{
     dry_run::{self, PluginRecord},
     host::Host,
     kperf_bench_output::CoreCounts,
-    missing_components,
     plugin_execution::{self, PluginOutcome},
     result_recorder::RunInfo,
     retry_report,
@@ -44,7 +43,6 @@ impl Preflight for BenchmarkWorkload {
     }
 
     fn check(&mut self, job: &mut Job, target: &RunTarget) -> Result<(), ExitError> {
-        missing_components::check(job, &self.benchmark, target)?;
         job.assign_run_id(target).map(drop)
     }
 

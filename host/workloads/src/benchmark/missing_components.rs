@@ -6,11 +6,11 @@ use kperf_cluster::run_preview::Intents;
 use kperf_launcher::Component;
 use kperf_process::exit_code::{ExitError, bail_usage};
 use kperf_run::{
-    job::Job, local_control_plane::ControlPlaneChoice, output::live_progress::LiveView,
-    target::RunTarget,
+    job::{Job, Mode},
+    local_control_plane::ControlPlaneChoice,
 };
 
-use super::{Benchmark, dry_run::silent_declarations};
+use super::{Benchmark, dry_run::declarations_on_simulator};
 
 /// The components that act on objects.
 const CONTROLLERS: [Component; 3] = [
@@ -19,7 +19,7 @@ const CONTROLLERS: [Component; 3] = [
     Component::Kwok,
 ];
 
-pub(super) fn check(job: &Job, benchmark: &Benchmark, target: &RunTarget) -> Result<(), ExitError> {
+pub(super) fn check(job: &Job, benchmark: &Benchmark) -> Result<(), ExitError> {
     let Some(plane) = job
         .target
         .control_plane()
@@ -27,10 +27,11 @@ pub(super) fn check(job: &Job, benchmark: &Benchmark, target: &RunTarget) -> Res
     else {
         return Ok(());
     };
-    if CONTROLLERS.iter().all(|component| plane.has(*component)) {
+    if benchmark.mode == Mode::Validate || CONTROLLERS.iter().all(|component| plane.has(*component))
+    {
         return Ok(());
     }
-    let declared = silent_declarations(job, benchmark, target, &LiveView::silent())?;
+    let declared = declarations_on_simulator(job, benchmark)?;
     match find(plane, &declared.intents, declared.has_node_pool) {
         Some(message) => bail_usage!("{message}"),
         None => Ok(()),

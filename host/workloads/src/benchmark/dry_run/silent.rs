@@ -9,7 +9,7 @@ use kperf_run::{
     Run,
     job::{Job, Mode},
     output::live_progress::LiveView,
-    target::{RunTarget, TargetChoice},
+    target::{self, RunTarget, TargetChoice},
 };
 use kperf_runtime::benchmark::BenchmarkHost;
 use serde_json::Value;
@@ -31,15 +31,15 @@ use crate::{
 /// Timeout for the plugin's dry run when the user did not request the preview.
 const SILENT_DRY_RUN_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(in crate::benchmark) fn silent_declarations(
+/// Returns what the plugin declares, without starting or contacting the run's own target.
+pub(in crate::benchmark) fn declarations_on_simulator(
     job: &Job,
     benchmark: &Benchmark,
-    target: &RunTarget,
-    live: &LiveView,
 ) -> Result<Declarations, ExitError> {
-    Ok(SilentDryRun::run(job, benchmark, target, live)?
-        .record
-        .declared)
+    let choice = TargetChoice::Sim(Box::default()).with_simulator_addons();
+    let simulator = target::resolve(&choice, &job.invocation)?;
+    let dry_run = SilentDryRun::run(job, benchmark, &simulator, &LiveView::silent())?;
+    Ok(dry_run.record.declared)
 }
 
 /// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
