@@ -16,10 +16,10 @@ use kperf_tests::{
 use serde_json::json;
 
 /// The components that envtest has.
-const ENVTEST: [Component; 2] = [Component::Etcd, Component::ApiServer];
+pub(super) const ENVTEST: [Component; 2] = [Component::Etcd, Component::ApiServer];
 
 /// Links these programs into a directory of the test.
-fn install(kperf: &Kperf, directory: &str, components: &[Component]) {
+pub(super) fn install(kperf: &Kperf, directory: &str, components: &[Component]) {
     let Source::Programs(programs) = Source::find(components).unwrap() else {
         panic!("the test needs the programs of a control plane, not an existing cluster");
     };
@@ -115,6 +115,13 @@ fn experiment_varies_a_flag_of_the_api_server() {
         .collect();
     let expected = [(Some("true"), Some(0.0)), (Some("false"), Some(10.0))];
     assert_eq!(errors, expected, "{}", output.text());
+    let note =
+        "With `profiling=false` and `control-plane=bin`: `kube-apiserver --profiling=false`.";
+    assert!(
+        table["notes"].as_array().unwrap().contains(&json!(note)),
+        "{}",
+        table["notes"]
+    );
     let logs = fs::read_dir(kperf.path("results/logs")).unwrap();
     let logs = logs.filter(|run| {
         run.as_ref()

@@ -34,6 +34,7 @@ mod latency_breakdown;
 mod live_view;
 mod load_cleanup;
 mod local_control_plane;
+mod local_figures;
 mod malicious_plugins;
 mod network_benchmarks;
 mod network_launch;
