@@ -108,9 +108,20 @@ pub(super) fn clean_up(active: &mut ActiveRun<impl Measurement>, live: &LiveView
         }
     }
     let mut outcome = measurement.delete_runners(run, live);
-    if run.target.control_plane().is_some() {
+    if let Some(plane) = run.target.control_plane() {
+        let mut unfinished = None;
+        if run.programs.are_running() && plane.ensure_running().is_ok() {
+            let finalized = label_upserts(run).and_then(|_| run.complete_finalizers(live));
+            unfinished = finalized.unwrap_or_else(|error| {
+                Some(Finding::error(code::CLEANUP_ERROR, error.to_string()))
+            });
+            unfinished
+                .iter()
+                .for_each(|finding| live.print_message(&finding.message));
+        }
         // The objects and nodes are discarded with the control plane, which the runners do not know.
         if let Some(report) = report {
+            report.findings.extend(unfinished);
             report.findings.retain(|finding| {
                 !matches!(
                     &FindingCode(&finding.code),

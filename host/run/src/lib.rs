@@ -13,6 +13,7 @@ mod control_plane_facts;
 pub mod driver;
 pub mod earlier_reports;
 pub mod exit_hooks;
+mod finalizers;
 mod input_warnings;
 mod interim_summary;
 mod invocation;

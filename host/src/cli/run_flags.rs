@@ -203,6 +203,8 @@ pub struct AllowArgs {
 #[derive(Args, Clone, Debug)]
 pub struct AllowProgramArgs {
     /// Local program that a file may run (`start`, `before`, `after`, kube-burner hooks), named as in the file. Repeatable.
+    ///
+    /// For `start`, a path is relative to the working directory.
     #[arg(
         long,
         value_name = "PROGRAM",

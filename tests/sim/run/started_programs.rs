@@ -91,6 +91,10 @@ echo up; wait"#,
         ALLOW,
         "--set=version=1.10",
     ];
+    // The permission is for a program in the working directory.
+    let denied = kperf.run(&command).assert_exit_code(2);
+    denied.assert_stderr_contains(&["add --allow ./test/manager"]);
+    let command = [&command[..], &["--allow=test/manager"]].concat();
     kperf.run(&command).assert_exit_code(0);
 
     assert_eq!(

@@ -174,6 +174,14 @@ impl Programs {
         self.supervisor.end()
     }
 
+    fn has_started(&self) -> bool {
+        self.processes().any(|process| process.pid.get().is_some())
+    }
+
+    pub(crate) fn are_running(&self) -> bool {
+        self.has_started() && !self.has_failed()
+    }
+
     pub(crate) fn has_failed(&self) -> bool {
         self.supervisor.has_failure()
     }
@@ -185,8 +193,7 @@ impl Programs {
 
     /// Keeps the logs, and prints their directory, if the run has failed.
     pub(crate) fn keep_logs(&self, exit: Exit) {
-        let has_logs = self.processes().any(|process| process.pid.get().is_some());
-        if has_logs && !matches!(exit, Exit::Success | Exit::Interrupted) {
+        if self.has_started() && !matches!(exit, Exit::Success | Exit::Interrupted) {
             self.logs.keep();
         }
     }

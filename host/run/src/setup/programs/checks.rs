@@ -1,10 +1,15 @@
 //! Finds the reasons why the programs of a set-up must not or cannot start, before the run creates anything.
 
-use std::{collections::BTreeMap, io::ErrorKind, path::PathBuf};
+use std::{
+    collections::BTreeMap,
+    env,
+    io::ErrorKind,
+    path::{Path, PathBuf, absolute},
+};
 
 use anyhow::{anyhow, bail, ensure};
 use kperf_input::common_keys::ProgramSpec;
-use kperf_launcher::Port;
+use kperf_launcher::{Component, Port};
 use kperf_process::programs::find_executable;
 
 use crate::{job::Job, target::TargetChoice};
@@ -26,20 +31,39 @@ pub fn check_startable(job: &Job) -> anyhow::Result<()> {
     })
 }
 
-/// `--allow` names a program as the file does, or by another path to the same file.
+/// A path in `--allow` is relative to the working directory, so a file from elsewhere cannot run its own program of that name.
 pub(super) fn check_allowed(spec: &ProgramSpec, allowed: &[String]) -> anyhow::Result<()> {
-    let file = spec.path.as_ref().and_then(|path| path.canonicalize().ok());
-    let names_file = |name: &String| {
-        name.contains('/') && file.is_some() && PathBuf::from(name).canonicalize().ok() == file
+    let required = spec
+        .path
+        .as_deref()
+        .map_or_else(|| spec.program.clone(), normalise);
+    let names_program = |name: &String| match name.contains('/') {
+        true => normalise(Path::new(name)) == required,
+        false => *name == required,
     };
     ensure!(
-        allowed.contains(&spec.program) || allowed.iter().any(names_file),
+        allowed.iter().any(names_program),
         "{}: the program `{}` is not allowed to run; to allow it, add {}",
         spec.location,
-        kperf_text::line(&spec.program),
-        kperf_text::flag("--allow", &spec.program)
+        kperf_text::line(&required),
+        kperf_text::flag("--allow", &required)
     );
     Ok(())
+}
+
+/// Resolves the directory of a path, and makes it relative to the working directory if possible. The file need not exist yet.
+fn normalise(path: &Path) -> String {
+    let resolve = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
+    let path = resolve()
+        .or_else(|| absolute(path).ok())
+        .unwrap_or_else(|| path.to_owned());
+    match env::current_dir()
+        .ok()
+        .and_then(|directory| path.strip_prefix(directory).ok())
+    {
+        Some(relative) => format!("./{}", relative.display()),
+        None => path.display().to_string(),
+    }
 }
 
 /// Returns the absolute path of the program's file.
@@ -58,6 +82,17 @@ pub fn find(spec: &ProgramSpec) -> anyhow::Result<PathBuf> {
 
 fn check_target(spec: &ProgramSpec, target: &TargetChoice) -> anyhow::Result<()> {
     let location = &spec.location;
+    // kwok may also start during the run.
+    let is_taken = |component: Component| {
+        let plane = target.control_plane();
+        component.program() == spec.name
+            && plane.is_some_and(|plane| plane.has(component) || component == Component::Kwok)
+    };
+    ensure!(
+        !Component::ALL.into_iter().any(is_taken),
+        "{location}: `{}` is a component of the local control plane; give the program another `name`",
+        spec.name
+    );
     ensure!(
         spec.webhooks.is_none() || target.control_plane().is_some(),
         "{location}: `webhooks` requires --control-plane, because no other API server can call a webhook on this machine's loopback"
