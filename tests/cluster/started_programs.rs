@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 use kperf_control_plane::{Component, GoModule, Source};
 use kperf_tests::{
     ChildProcess, Kperf, kperf, repo_root,
-    report_assertions::{distribution, experiment_table},
+    report_assertions::{distribution, experiment_table, finding},
 };
 
 /// The milestones show the effects of the mutating webhook and of the finalizer.
@@ -31,6 +31,7 @@ setup:
     metrics: http://127.0.0.1:$port(metrics)/metrics
     webhooks: $port(webhooks)
     serviceAccount: widget-system/widget-operator
+  - {file: config/samples/widget.yaml, ready: {condition: Ready}}
 manifest: {apiVersion: example.com/v1, kind: Widget, metadata: {name: widget-$index}, spec: {size: 3}}
 rate: 5
 count: 10
@@ -122,6 +123,9 @@ fn flow_passes_through_the_webhook_and_the_finalizer() {
             output.text()
         );
     }
+    // Only the cleanup deletes the widget of the set-up.
+    output.assert_stderr_contains(&["cleanup: waiting for the finalizer example.com/widget"]);
+    assert_eq!(finding(&report, "cleanup/error"), None);
     let profiles = kperf.path(&format!("pprof-{}/old", output.run_id()));
     let files = fs::read_dir(profiles)
         .unwrap()
@@ -131,6 +135,35 @@ fn flow_passes_through_the_webhook_and_the_finalizer() {
         !files.is_empty() && files.iter().all(|name| name.contains("heap")),
         "{files:?}"
     );
+}
+
+#[test]
+#[ignore = "needs a control plane and Go"]
+fn reports_a_stuck_finalizer_and_rejects_the_name_of_a_component() {
+    let kperf = kperf!();
+    let file = "
+version: 1
+controlPlane: {controllerManager: false, scheduler: false}
+setup:
+  - start: [sleep, '600']
+  - manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: held, finalizers: [example.com/never]}}
+specs: [{total: 1, requests: [{request: {path: /version}}]}]";
+    let target = prepare(&kperf, file);
+    let command = [
+        "run",
+        "test.yaml",
+        &target,
+        "--allow=sleep",
+        "--cleanup-timeout=1s",
+    ];
+
+    let output = kperf.run(&command).assert_exit_code(0);
+    output.assert_stderr_contains(&["the finalizers of the run's objects have not completed"]);
+
+    let output = kperf.run(&[&command[..], &["--set=setup.0.name=etcd"]].concat());
+    output
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["give the program another `name`"]);
 }
 
 #[test]

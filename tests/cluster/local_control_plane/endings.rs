@@ -33,6 +33,7 @@ const MAX_DELAY_MS: u64 = 2000;
 const LOAD: &str = "\
 version: 1
 setup:
+  - start: [sh, -c, sleep 600 & wait]
   - {count: 10, rate: 10, manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index}}}
 specs:
   - rate: 10
@@ -42,7 +43,7 @@ specs:
           verb: create
           manifest: {apiVersion: v1, kind: ConfigMap, metadata: {generateName: a-}, data: {a: $padding(500000)}}
 ";
-const RUN: &str = "run load.yaml --control-plane=bin";
+const RUN: &str = "run load.yaml --control-plane=bin --allow=sh";
 
 /// Mounts a tmpfs of size `$0` in a private namespace, runs the command, and lists what it has left there.
 const ON_SMALL_DISK: &str = r#"mount -t tmpfs -o "size=$0" none "$TMPDIR" || exit 99
@@ -99,7 +100,7 @@ fn nothing_outlives_an_ending_at_a_random_time() {
             Ending::FullDisk => run_on_small_disk(&kperf, &temporary, &mut random),
         }
         temporary.wait_until_unused();
-        let next = "run load.yaml --control-plane=failing";
+        let next = "run load.yaml --control-plane=failing --allow=sh";
         start(&kperf, &temporary, next).wait().assert_exit_code(4);
         assert!(temporary.entries().is_empty(), "{:?}", temporary.entries());
     }
