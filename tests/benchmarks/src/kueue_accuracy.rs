@@ -1,5 +1,5 @@
-//! Runs the examples in `examples/operators/kueue` against a real Kueue with its default client limit. The audit log is the
-//! reference for the latencies, and runs of two minutes are the reference for the capacity.
+//! Runs the examples in `examples/operators/kueue` against a real Kueue with its default client limit, each run on a new local
+//! control plane. The audit log is the reference for the latencies, and runs of two minutes are the reference for the capacity.
 
 mod testbed;
 
@@ -13,11 +13,8 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use clap::ValueEnum;
-use kperf_tests::{
-    repo_root,
-    report_assertions::{distribution, metric},
-};
-use serde_json::{Value, json};
+use kperf_tests::report_assertions::{distribution, metric};
+use serde_json::Value;
 
 use self::testbed::Testbed;
 
@@ -54,7 +51,7 @@ pub(crate) fn measure(kperf: &Path, arguments: &Arguments) -> anyhow::Result<()>
     let directory = tempfile::tempdir()?;
     let runner = Runner {
         kperf,
-        testbed: Testbed::start(directory.path(), arguments.kueue.as_deref())?,
+        testbed: Testbed::create(directory.path(), arguments.kueue.as_deref())?,
         reports: arguments.reports.as_deref().unwrap_or(directory.path()),
     };
     fs::create_dir_all(runner.reports)?;
@@ -64,7 +61,7 @@ pub(crate) fn measure(kperf: &Path, arguments: &Arguments) -> anyhow::Result<()>
     {
         match part {
             Part::Latency => runner.latency(),
-            Part::Classes => runner.classes(),
+            Part::Classes => runner.run("classes", "run", "classes.yaml", &[]).map(drop),
             Part::Capacity => runner.capacity(),
         }?;
     }
@@ -84,11 +81,7 @@ impl Runner<'_> {
             ["json", "html"].map(|format| self.reports.join(format!("{name}.{format}")));
         let output = Command::new(self.kperf)
             .args([command, "--plain"])
-            .arg(repo_root().join("examples/operators/kueue").join(example))
-            .arg(format!(
-                "--kubeconfig={}",
-                self.testbed.plane.kubeconfig().display()
-            ))
+            .args(self.testbed.arguments(example)?)
             .args([
                 format!("--output=json={}", json.display()),
                 format!("--output=html={}", html.display()),
@@ -111,7 +104,7 @@ impl Runner<'_> {
         let flags = ["--rate=15", "--duration=40s", "--set=lifetime=2s"];
         let (report, _) = self.run("latency", "run", "capacity.yaml", &flags)?;
         let audited = audited_seconds(
-            &self.testbed.audit_log,
+            &self.testbed.audit_log(),
             report["run_id"].as_str().unwrap_or_default(),
         )?;
         let percentiles = &distribution(&report, "create_to_ready")["times"]["percentiles_ns"];
@@ -131,32 +124,6 @@ impl Runner<'_> {
             );
         }
         Ok(())
-    }
-
-    fn classes(&self) -> anyhow::Result<()> {
-        let client = self.testbed.plane.client()?;
-        let account = json!({"metadata": {"name": "metrics"}});
-        client
-            .post("/api/v1/namespaces/default/serviceaccounts", &account)?
-            .error_for_status()?;
-        let binding = json!({
-            "metadata": {"name": "metrics"},
-            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "system:monitoring"},
-            "subjects": [{"kind": "ServiceAccount", "namespace": "default", "name": "metrics"}],
-        });
-        client
-            .post(
-                "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
-                &binding,
-            )?
-            .error_for_status()?;
-        let address = format!("https://127.0.0.1:{}", self.testbed.metrics_port.number());
-        let metrics = json!({"url": format!("{address}/metrics"), "tls": {"insecureSkipVerify": true}, "serviceAccount": "default/metrics"});
-        let flags = [
-            &*format!("--set=metrics={metrics}"),
-            &format!("--allow-token=default/metrics={address}"),
-        ];
-        self.run("classes", "run", "classes.yaml", &flags).map(drop)
     }
 
     fn capacity(&self) -> anyhow::Result<()> {
