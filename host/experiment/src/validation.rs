@@ -153,6 +153,11 @@ impl Experiment<'_> {
     ) -> Result<(), ExitError> {
         for command in variant.commands() {
             let program = command.program();
+            if let Some(location) = &command.location
+                && self.request(variant)?.names_component(program)
+            {
+                bail_usage!("{location}: {}", kperf_plan::component_name_error(program));
+            }
             let is_allowed = self.base.allowed_programs.contains(&program.to_owned());
             let problem = match &command.location {
                 _ if !commands::exists(command) => format!(

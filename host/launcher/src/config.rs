@@ -37,15 +37,10 @@ pub struct EtcdProxy {
 }
 
 impl Config {
-    /// Starts the controller manager and the scheduler if `programs` has them.
     pub fn new(programs: Programs) -> Self {
-        let components = [Component::ControllerManager, Component::Scheduler]
-            .into_iter()
-            .filter(|component| programs.get(*component).is_some())
-            .collect();
         Self {
             programs,
-            components,
+            components: Vec::new(),
             flags: BTreeMap::new(),
             nodes: 0,
             environment: Vec::new(),

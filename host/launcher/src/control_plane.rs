@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use nix::sys::signal::Signal;
 use parking_lot::Mutex;
 use serde_json::json;
@@ -49,29 +49,25 @@ pub struct ComponentInfo {
 /// A control plane on loopback. Its processes are killed and its data is deleted on drop, or when this process exits.
 pub struct ControlPlane {
     processes: Mutex<BTreeMap<Component, Process>>,
-    group: ProcessGroup,
     layout: Layout,
     log_directory: PathBuf,
     config: Config,
 }
 
 impl ControlPlane {
-    /// Starts the components, and waits until they and the virtual nodes are ready.
+    /// Starts the components, and waits until they and the virtual nodes are ready. An error quotes their logs.
     pub fn start(config: Config, is_cancelled: IsCancelled<'_>) -> anyhow::Result<Self> {
-        Self::start_or_inspect(config, is_cancelled, &|_| {})
+        let mut tails = String::new();
+        Self::start_or_inspect(config, is_cancelled, |plane| tails = plane.log_tails())
+            .map_err(|error| anyhow!("{error:#}\n{tails}"))
     }
 
-    /// Like [`Self::start`]. After a failure, `inspect` may read the logs before they are deleted.
+    /// Like [`Self::start`], but an error quotes no log. After a failure, `inspect` may read the logs before they are deleted.
     pub fn start_or_inspect(
         config: Config,
         is_cancelled: IsCancelled<'_>,
-        inspect: &dyn Fn(&Self),
+        inspect: impl FnOnce(&Self),
     ) -> anyhow::Result<Self> {
-        for component in Component::ALL {
-            if config.starts(component) {
-                config.programs.require(component)?;
-            }
-        }
         let mut attempts = 0;
         loop {
             attempts += 1;
@@ -97,7 +93,6 @@ impl ControlPlane {
             .with_context(|| format!("cannot create {}", log_directory.display()))?;
         Ok(Self {
             processes: Mutex::default(),
-            group: ProcessGroup::start(layout.directory())?,
             layout,
             log_directory,
             config,
@@ -175,7 +170,7 @@ impl ControlPlane {
             .env("PATH", "/usr/bin:/bin")
             .envs(self.config.environment.iter().cloned())
             .current_dir(working_directory.unwrap_or(self.directory()));
-        Process::start(component.program(), &mut command, log, &self.group)
+        Process::start(component.program(), &mut command, log, self.group())
     }
 
     fn flags(&self, component: Component) -> Vec<String> {
@@ -206,18 +201,11 @@ impl ControlPlane {
                 !is_cancelled(),
                 "interrupted while waiting for {description}"
             );
-            if start.elapsed() >= timeout {
-                let processes = self.processes.lock();
-                let tails: Vec<String> = processes
-                    .values()
-                    .map(|process| format!("--- {}\n{}", process.name(), process.log_tail()))
-                    .collect();
-                bail!(
-                    "timed out after {} s waiting for {description}: {reason:#}\n{}",
-                    timeout.as_secs(),
-                    tails.join("\n")
-                );
-            }
+            ensure!(
+                start.elapsed() < timeout,
+                "timed out after {} s waiting for {description}: {reason:#}",
+                timeout.as_secs()
+            );
             // An expensive probe must not keep the servers from making progress.
             thread::sleep(POLL_INTERVAL.max(probe_start.elapsed().min(10 * POLL_INTERVAL)));
         }
@@ -292,7 +280,9 @@ impl ControlPlane {
                 None => readiness::expect_ok(&connection, "/readyz"),
             }
         })?;
-        replica.ensure_running()?;
+        replica
+            .ensure_running()
+            .with_context(|| replica.log_tail())?;
         Ok(replica)
     }
 
@@ -302,16 +292,32 @@ impl ControlPlane {
         self.processes.lock().remove(&component)
     }
 
-    /// Fails with its last log lines if a component has exited.
+    /// Fails if a component has exited.
     pub fn ensure_running(&self) -> anyhow::Result<()> {
         let mut processes = self.processes.lock();
         processes.values_mut().try_for_each(Process::ensure_running)
     }
 
+    /// The last log lines of the components that have exited, or else of all components.
+    pub fn log_tails(&self) -> String {
+        let has_crash = self.ensure_running().is_err();
+        let mut tails = Vec::new();
+        for process in self.processes.lock().values_mut() {
+            if !has_crash || process.exit_status().is_some() {
+                tails.push(format!(
+                    "the last log lines of {}:\n{}",
+                    process.name(),
+                    process.log_tail()
+                ));
+            }
+        }
+        tails.join("\n")
+    }
+
     /// Kills the components and deletes their data. Nothing of it is kept, so a graceful shutdown would only take time.
     pub fn stop(&self) {
         let mut processes = self.processes.lock();
-        self.group.signal(Signal::SIGKILL);
+        self.group().signal(Signal::SIGKILL);
         processes.clear();
         fs::remove_dir_all(self.directory()).ok();
     }
@@ -385,7 +391,7 @@ impl ControlPlane {
 
     /// A process in this group ends with the control plane.
     pub fn group(&self) -> &ProcessGroup {
-        &self.group
+        self.layout.directory.group()
     }
 }
 

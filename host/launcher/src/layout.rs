@@ -11,7 +11,7 @@ use crate::{
 const MASTERS: &str = "system:masters";
 
 pub(crate) struct Layout {
-    directory: StateDirectory,
+    pub(crate) directory: StateDirectory,
     pub(crate) ca: CertificateAuthority,
     /// An administrator of the API server. The other Kubernetes components accept the same certificate.
     pub(crate) admin: Connection,

@@ -27,6 +27,6 @@ pub use control_plane::{ComponentInfo, ControlPlane};
 pub use port::Port;
 pub use process::Process;
 pub use process_group::ProcessGroup;
-pub use programs::{ASSETS_VARIABLE, Programs};
+pub use programs::{ASSETS_VARIABLE, Programs, find_executable};
 pub use state_directory::{StateDirectory, write_private};
 pub use virtual_nodes::node_name;

@@ -80,17 +80,11 @@ impl Process {
         status
     }
 
-    /// Fails with the last lines of the log if the process has exited.
+    /// Fails if the process has exited. The error quotes no output, so reports and journals may store it.
     pub fn ensure_running(&mut self) -> anyhow::Result<()> {
-        let Some(status) = self.exit_status() else {
-            return Ok(());
-        };
-        match self.log_tail().as_str() {
-            "" => bail!("{} exited ({status}) without any output", self.name),
-            tail => bail!(
-                "{} exited ({status})\nits last log lines:\n{tail}",
-                self.name
-            ),
+        match self.exit_status() {
+            Some(status) => bail!("{} exited ({status})", self.name),
+            None => Ok(()),
         }
     }
 
@@ -103,11 +97,16 @@ impl Process {
     /// Sends SIGTERM, and kills the process if it has not exited after `grace`.
     pub fn stop(mut self, grace: Duration) -> anyhow::Result<()> {
         self.signal(Signal::SIGTERM)?;
-        let deadline = Instant::now() + grace;
-        while self.exit_status().is_none() && Instant::now() < deadline {
-            thread::sleep(Duration::from_millis(20));
-        }
+        self.wait_for_exit(grace);
         Ok(())
+    }
+
+    /// Returns when the process has exited, or after `timeout`.
+    pub fn wait_for_exit(&mut self, timeout: Duration) {
+        let deadline = Instant::now() + timeout;
+        while self.exit_status().is_none() && Instant::now() < deadline {
+            thread::sleep(Duration::from_millis(10));
+        }
     }
 
     /// The last lines of the log, for error messages.

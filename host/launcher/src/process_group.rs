@@ -27,7 +27,7 @@ while read -r _; do :; done
 kill -TERM 0
 kill -CONT 0
 command -p sleep 1
-command -p rm -rf -- "$1"
+command -p rm -rf -- "$DIRECTORY"
 kill -KILL 0
 "#;
 
@@ -43,7 +43,8 @@ impl ProcessGroup {
     pub fn start(directory: &Path) -> anyhow::Result<Self> {
         let watchdog = Command::new("/bin/sh")
             .args(["-c", WATCHDOG_SCRIPT, "process-group-watchdog"])
-            .arg(directory)
+            // Not an argument: `pkill -f kperf-host` would match its name, and kill the watchdog too.
+            .env("DIRECTORY", directory)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

@@ -107,15 +107,28 @@ fn installation_hint(component: Component) -> &'static str {
 }
 
 fn locate(component: Component, directories: &[PathBuf]) -> Option<PathBuf> {
-    directories
+    // An empty entry of PATH must not select a control plane in the working directory.
+    let directories = directories
         .iter()
-        // An empty entry of PATH is not a valid path, so the working directory is not searched by accident.
-        .filter_map(|directory| path::absolute(directory).ok())
-        .map(|directory| directory.join(component.program()))
-        .find(|path| {
-            fs::metadata(path)
-                .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-        })
+        .filter(|directory| !directory.as_os_str().is_empty());
+    first_executable(directories.map(|directory| directory.join(component.program())))
+}
+
+/// Returns the absolute path of an executable file. A name without a directory is searched in `PATH`.
+pub fn find_executable(program: &Path) -> Option<PathBuf> {
+    if program.components().count() > 1 {
+        return first_executable([program.to_owned()]);
+    }
+    let search_path = variable("PATH")?;
+    first_executable(env::split_paths(&search_path).map(|directory| directory.join(program)))
+}
+
+fn first_executable(candidates: impl IntoIterator<Item = PathBuf>) -> Option<PathBuf> {
+    let found = candidates.into_iter().find(|path| {
+        fs::metadata(path)
+            .is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+    })?;
+    path::absolute(found).ok()
 }
 
 /// Treats an empty variable as unset, like the tools that define these variables.

@@ -1,6 +1,7 @@
-//! A private temporary directory, which a later command removes if its owner could not.
+//! A private temporary directory, with a process group for the programs that use it. Both end with their owner.
 //!
-//! The owner holds a lock on the directory, which the kernel releases however the owner ends.
+//! If the group's watchdog is killed too, a later command removes the directory. The owner therefore holds a lock
+//! on the directory, which the kernel releases however the owner ends.
 
 use std::{
     env,
@@ -13,11 +14,14 @@ use std::{
 use anyhow::Context as _;
 use tempfile::TempDir;
 
+use crate::ProcessGroup;
+
 const PREFIX: &str = "kperf-host-state-";
 
-/// A directory that only the user can read. It is deleted on drop.
+/// A directory that only the user can read. On drop, its programs are killed, and then it is deleted.
 #[derive(Debug)]
 pub struct StateDirectory {
+    group: ProcessGroup,
     directory: TempDir,
     _lock: File,
 }
@@ -34,7 +38,7 @@ impl StateDirectory {
         })
     }
 
-    fn create_in(parent: &Path) -> io::Result<Self> {
+    fn create_in(parent: &Path) -> anyhow::Result<Self> {
         remove_stale(parent);
         loop {
             let directory = tempfile::Builder::new()
@@ -50,6 +54,7 @@ impl StateDirectory {
             lock.lock().ok();
             if directory.path().exists() {
                 return Ok(Self {
+                    group: ProcessGroup::start(directory.path())?,
                     directory,
                     _lock: lock,
                 });
@@ -59,6 +64,10 @@ impl StateDirectory {
 
     pub fn path(&self) -> &Path {
         self.directory.path()
+    }
+
+    pub fn group(&self) -> &ProcessGroup {
+        &self.group
     }
 }
 

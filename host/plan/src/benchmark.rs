@@ -214,7 +214,6 @@ impl Resolver<'_> {
     ) -> Benchmark {
         let request = self.request;
         Benchmark {
-            allowed_programs: self.programs_allowed_for_plugins(),
             allowed_urls: request.allowed_urls.clone(),
             allowed_tokens: request.allowed_tokens.clone(),
             mode: request.mode,

@@ -9,7 +9,7 @@ use kperf_input::{
     },
     overrides::Overrides,
 };
-use kperf_launcher::{Component, Programs};
+use kperf_launcher::Programs;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_run::{local_control_plane::ControlPlaneChoice, target::TargetChoice};
 use kperf_runtime::Plugin;
@@ -84,18 +84,24 @@ impl Resolver<'_> {
         Ok(TargetChoice::ControlPlane(choice))
     }
 
-    /// A flag can make a component read or write any file of the user, or contact any host.
+    /// A flag can name any file of the user, including a kubeconfig whose credential plugin is any program.
     fn check_allowed_flags(
         &self,
         choice: &ControlPlaneChoice,
         common: &CommonKeys,
     ) -> Result<(), ExitError> {
+        if let Some(spec) = common
+            .programs()
+            .find(|spec| self.request.names_component(&spec.program))
+        {
+            bail_usage!("{}: {}", spec.location, component_name_error(&spec.program));
+        }
         let allowed = &self.request.allowed_programs;
         for (component, settings) in &choice.spec.components {
             if !settings.flags.is_empty() && !allowed.iter().any(|name| name == component.program())
             {
                 let message = format!(
-                    "flags can make {component} read and write your files; to allow them, add --allow {component}"
+                    "flags can make {component} run programs, and read and write your files; to allow them, add --allow {component}"
                 );
                 bail_usage!(
                     "{}",
@@ -105,23 +111,13 @@ impl Resolver<'_> {
         }
         Ok(())
     }
+}
 
-    /// The programs that a benchmark may run. The permission for a component's flags does not extend to plugins.
-    pub(super) fn programs_allowed_for_plugins(&self) -> Vec<String> {
-        let mut allowed = self.request.allowed_programs.clone();
-        allowed.retain(|name| !self.request.withheld_programs.contains(name));
-        if matches!(
-            self.request.target.choice,
-            Ok(TargetChoice::ControlPlane(_))
-        ) {
-            allowed.retain(|name| {
-                Component::ALL
-                    .iter()
-                    .all(|component| component.program() != name)
-            });
-        }
-        allowed
-    }
+/// The error for a file that runs a program by the name of a component.
+pub fn component_name_error(program: &str) -> String {
+    format!(
+        "with --control-plane, `--allow {program}` permits only the flags of that component; name the program by its path"
+    )
 }
 
 fn find_programs(choice: &mut ControlPlaneChoice, common: &CommonKeys) -> Result<(), ExitError> {

@@ -58,6 +58,7 @@ use kperf_workloads::{benchmark::Benchmark, threshold_validation::threshold_warn
 pub use self::{
     benchmark::declared_grants,
     check::CheckOptions,
+    control_plane::component_name_error,
     load::Load,
     outline::Outline,
     request::{Input, LoadOptions, RunRequest, TargetRequest},
@@ -223,10 +224,8 @@ impl<'a> Resolver<'a> {
             benchmark.warnings_without_load = used
                 .without(Feature::Load)
                 .check_flags(&request.given_flags)?;
-            // A third-party plugin must not get the programs that the user allowed for the set-up, in any variant.
-            if plan.job.setup.starts_programs() && !benchmark.plugin.is_trusted() {
-                benchmark.allowed_programs.clear();
-            }
+            benchmark.allowed_programs =
+                request.programs_for_plugin(&benchmark.plugin, &plan.job.setup);
         }
         let messages = review.finish().or_exit(Exit::Usage)?;
         plan.job.input_warnings.extend(messages);

@@ -14,6 +14,7 @@ use kperf_input::{
     plugins::{PluginLoader, Plugins},
     profile::LoadSpec,
 };
+use kperf_launcher::Component;
 use kperf_monitoring::server_metrics::{ServerMetrics, prometheus::ClientConfig};
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::{FailureLimit, ThresholdSpec};
@@ -26,8 +27,10 @@ use kperf_run::{
         run_exporters::ExportTarget,
         selection::{OutputSelection, protect_inputs},
     },
+    setup::Setup,
     target::{TargetChoice, kubeconfig_files},
 };
+use kperf_runtime::Plugin;
 use kperf_workloads::{benchmark::PoolPlacement, runner_group::Placement};
 
 use super::{CheckOptions, SearchOptions, Warning};
@@ -215,6 +218,26 @@ impl RunRequest {
     /// Returns whether `--sim` is set. A dry run that only falls back to the simulator is intended for a real cluster.
     pub fn selects_simulator(&self) -> bool {
         matches!(self.target.choice, Ok(TargetChoice::Sim(_)))
+    }
+
+    /// Returns whether `--allow` with this name permits only the flags of a component of the local control plane.
+    pub fn names_component(&self, program: &str) -> bool {
+        matches!(self.target.choice, Ok(TargetChoice::ControlPlane(_)))
+            && Component::ALL
+                .iter()
+                .any(|component| component.program() == program)
+    }
+
+    /// Returns the programs that a benchmark may run: not those that the user has allowed for another purpose.
+    pub(super) fn programs_for_plugin(&self, plugin: &Plugin, setup: &Setup) -> Vec<String> {
+        // A third-party plugin must not get the programs of the set-up, in any variant.
+        if setup.starts_programs() && !plugin.is_trusted() {
+            return Vec::new();
+        }
+        let mut allowed = self.allowed_programs.clone();
+        allowed
+            .retain(|name| !self.withheld_programs.contains(name) && !self.names_component(name));
+        allowed
     }
 
     /// Returns whether each run starts its own target.

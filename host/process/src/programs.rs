@@ -1,14 +1,6 @@
 //! Finds, starts and terminates local programs.
 
-use std::{
-    ffi::OsStr,
-    fs::File,
-    io,
-    os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf, absolute},
-    process::Stdio,
-    time::Duration,
-};
+use std::{ffi::OsStr, fs::File, io, path::Path, process::Stdio, time::Duration};
 
 use nix::{
     sys::signal::{Signal, killpg},
@@ -30,20 +22,6 @@ pub fn is_installed(name: &str) -> bool {
     std::env::var_os("PATH").is_none_or(|path| {
         std::env::split_paths(&path).any(|directory| directory.join(name).is_file())
     })
-}
-
-/// Returns the absolute path of an executable file. A name without a directory is searched in `PATH`.
-pub fn find_executable(program: &Path) -> Option<PathBuf> {
-    let is_executable = |path: &PathBuf| {
-        let metadata = path.metadata();
-        metadata.is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
-    };
-    let directories = match program.components().count() {
-        1 => std::env::split_paths(&std::env::var_os("PATH")?).collect(),
-        _ => vec![PathBuf::new()],
-    };
-    let mut candidates = directories.iter().map(|directory| directory.join(program));
-    absolute(candidates.find(is_executable)?).ok()
 }
 
 /// Creates a command without input, whose output goes to `log`. The program leads a new process group, so that Ctrl-C in

@@ -14,15 +14,15 @@ use nix::unistd::Pid;
 
 use super::programs::GRACE_PERIOD;
 
-/// Reads process group IDs until EOF. `$1` is the kubeconfig, `$2` the seconds between SIGTERM and SIGKILL.
+/// Reads process group IDs until EOF. `$1` is the number of seconds between SIGTERM and SIGKILL.
 const SCRIPT: &str = r#"
 trap '' HUP INT TERM
 groups=
 while read -r group; do groups="$groups -$group"; done
-rm -f -- "$1"
+rm -f -- "$FILE"
 [ -n "$groups" ] || exit
 kill -s TERM -- $groups
-sleep "$2"
+sleep "$1"
 kill -s KILL -- $groups
 "#;
 
@@ -31,8 +31,9 @@ pub struct Watchdog(Child);
 impl Watchdog {
     pub fn start(kubeconfig: &Path) -> io::Result<Self> {
         Command::new("/bin/sh")
-            .args(["-c", SCRIPT, "kperf-host-watchdog"])
-            .arg(kubeconfig)
+            .args(["-c", SCRIPT, "watchdog"])
+            // Not an argument: `pkill -f kperf-host` would match its name, and kill the watchdog too.
+            .env("FILE", kubeconfig)
             .arg(GRACE_PERIOD.as_secs().to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::null())

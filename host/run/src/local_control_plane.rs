@@ -12,7 +12,7 @@ use std::{
 };
 
 use kperf_cluster::{LoadedTarget, TargetSource};
-use kperf_engine::StopSignal;
+use kperf_engine::{StopSignal, request::redaction::redact_output};
 use kperf_input::common_keys::control_plane::ControlPlaneSpec;
 use kperf_launcher::{Component, Config, ControlPlane, Programs};
 use kperf_process::{
@@ -136,10 +136,11 @@ impl ControlPlaneChoice {
         let is_cancelled = || invocation.shutdown.is_requested();
         let on_failure = |plane: &ControlPlane| {
             if !is_cancelled() {
+                print_log_tails(plane);
                 self.keep_logs(plane);
             }
         };
-        let plane = match ControlPlane::start_or_inspect(config, &is_cancelled, &on_failure) {
+        let plane = match ControlPlane::start_or_inspect(config, &is_cancelled, on_failure) {
             Ok(plane) => Arc::new(plane),
             Err(error) if is_cancelled() => return Err(Exit::Interrupted.with_error(error)),
             Err(error) => {
@@ -198,12 +199,10 @@ impl ControlPlaneChoice {
         plane: &ControlPlane,
         mut result: Result<FinishedRun, ExitError>,
     ) -> Result<FinishedRun, ExitError> {
-        match (plane.ensure_running(), &mut result) {
-            (Ok(()), _) => {}
-            // The result in the report names the component.
-            (Err(crash), Ok(_)) => print_message(crash),
-            // The run's own error is only a consequence.
-            (Err(crash), Err(error)) => *error = Exit::Target.with_error(crash.context(FAILURE)),
+        if let Err(crash) = plane.ensure_running() {
+            print_log_tails(plane);
+            // The run's own error is only a consequence. A report already names the component.
+            result = result.map_err(|_| Exit::Target.with_error(crash.context(FAILURE)));
         }
         let exit = result
             .as_ref()
@@ -225,6 +224,11 @@ impl ControlPlaneChoice {
 
 /// Names a component that has exited, for the result of the run.
 pub(super) fn describe_crash(plane: &ControlPlane) -> Option<String> {
-    let crash = plane.ensure_running().err()?.to_string();
-    Some(format!("{FAILURE}: {}", crash.lines().next()?))
+    let crash = plane.ensure_running().err()?;
+    Some(format!("{FAILURE}: {crash}"))
+}
+
+/// A log may quote the value of a flag, so it is never a part of an error, which a journal would store.
+fn print_log_tails(plane: &ControlPlane) {
+    print_message(redact_output(&plane.log_tails()));
 }

@@ -169,6 +169,9 @@ impl ControlPlane {
 
     /// Fails with its last log lines if a component has exited unexpectedly.
     pub fn ensure_running(&self) -> anyhow::Result<()> {
-        self.local()?.launched.ensure_running()
+        let launched = &self.local()?.launched;
+        launched
+            .ensure_running()
+            .with_context(|| launched.log_tails())
     }
 }

@@ -63,7 +63,9 @@ impl LoadBalancer {
             }
             Ok(())
         })?;
-        process.ensure_running()?;
+        process
+            .ensure_running()
+            .with_context(|| process.log_tail())?;
         Ok(Self {
             _process: process,
             tcp_port,

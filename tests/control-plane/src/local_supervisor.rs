@@ -78,7 +78,9 @@ impl LocalControlPlane {
             _token_directory: token_directory,
         };
         plane.write_kubeconfig("admin", plane.launched.admin())?;
-        plane.populate()?;
+        plane
+            .populate()
+            .with_context(|| plane.launched.log_tails())?;
         Ok(plane)
     }
 
@@ -188,7 +190,8 @@ impl LocalControlPlane {
             !self.launched.has(component),
             "{component} is already running"
         );
-        self.launched.start_components(&[component], &|| false)
+        let started = self.launched.start_components(&[component], &|| false);
+        started.with_context(|| self.launched.log_tails())
     }
 
     /// Starts another API server on the same etcd. `overrides` replace flags of the first.

@@ -7,6 +7,7 @@ use std::{
     process::Command,
 };
 
+use kperf_control_plane::Component;
 use kperf_tests::{
     ChildProcess, Kperf, ProcessOutput, eventually, kperf, local_processes::TemporaryDirectory,
     send_signal,
@@ -129,6 +130,14 @@ fn rejects_commands_before_any_program_starts() {
         "vary.yaml",
         &format!("{LOAD}experiment: {{vary: {{control-plane: [bin]}}}}\n"),
     );
+    kperf.write(
+        "start.yaml",
+        &format!("{LOAD}setup: [{{name: a, start: [etcd]}}]\n"),
+    );
+    kperf.write(
+        "before.yaml",
+        &format!("{LOAD}experiment: {{before: [[etcd]]}}\n"),
+    );
     for (arguments, expected) in [
         ("run key.yaml", "add --control-plane"),
         ("run key.yaml --sim", "add --control-plane"),
@@ -178,6 +187,14 @@ fn rejects_commands_before_any_program_starts() {
             "add --control-plane",
         ),
         ("search key.yaml", "add --control-plane"),
+        (
+            "run start.yaml --control-plane=bin --allow=etcd",
+            "permits only the flags",
+        ),
+        (
+            "run before.yaml --control-plane=bin --allow=etcd",
+            "permits only the flags",
+        ),
         ("run load.yaml --envtest", "--control-plane"),
         ("run load.yaml --control-plane", "setup-envtest@latest use"),
         (
@@ -207,15 +224,23 @@ fn rejects_commands_before_any_program_starts() {
             .assert_exit_code(2)
             .assert_stderr_contains(&[expected]);
     }
+    fs::create_dir(kperf.path("all")).unwrap();
+    for component in Component::ALL {
+        fs::copy(
+            kperf.path("bin/etcd"),
+            kperf.path("all").join(component.program()),
+        )
+        .unwrap();
+    }
     for arguments in [
         "run key.yaml --control-plane bin --allow=kube-apiserver --dry-run",
-        "run --plugin=pod_startup_latency --control-plane=bin --dry-run",
+        "run --plugin=pod_startup_latency --control-plane=all --set=controlPlane.nodes=2 --dry-run",
         "check --control-plane=bin --dry-run",
         "run key.yaml --sim --set=controlPlane=null",
     ] {
         run(&kperf, arguments).assert_exit_code(0);
     }
-    assert!(!kperf.path("bin/etcd.started").exists());
+    assert!(!kperf.path("bin/etcd.started").exists() && !kperf.path("all/etcd.started").exists());
 }
 
 #[test]
@@ -263,10 +288,30 @@ fn failed_start_quotes_and_keeps_the_log() {
     assert!(log.ends_with(flags) && !log.contains("fsync=true"), "{log}");
 }
 
+#[test]
+fn journal_stores_no_log_lines() {
+    let kperf = kperf!();
+    install(&kperf, "bin", "echo planted-output; exit 9");
+    kperf.write("load.yaml", LOAD);
+    let output = run(
+        &kperf,
+        "run load.yaml --control-plane=bin --repeat=1 --results-dir=results",
+    );
+    output.assert_stderr_contains(&["planted-output", "the logs are in results/logs/001"]);
+    let files = fs::read_dir(kperf.path("results")).unwrap();
+    let stored: String = files
+        .flat_map(|file| fs::read_to_string(file.unwrap().path()))
+        .collect();
+    assert!(
+        stored.contains("etcd exited") && !stored.contains("planted-output"),
+        "{stored}"
+    );
+}
+
 fn start_hanging(kperf: &Kperf, temporary: &TemporaryDirectory) -> ChildProcess {
     kperf.write("load.yaml", LOAD);
     install(kperf, "bin", HANGS);
-    let mut command = command(kperf, "run load.yaml --control-plane=bin");
+    let mut command = command(kperf, "run load.yaml --control-plane=bin --local");
     temporary.assign_to(&mut command);
     let program = ChildProcess::start(command);
     eventually("the start of etcd", || {
@@ -280,7 +325,11 @@ fn nothing_outlives_a_signal_during_the_start() {
     for (signal, code) in [("INT", Some(130)), ("TERM", Some(130)), ("KILL", None)] {
         let (kperf, temporary) = (kperf!(), TemporaryDirectory::new());
         let mut program = start_hanging(&kperf, &temporary);
-        assert_eq!(temporary.entries().len(), 1);
+        // The second directory is that of the runners.
+        assert_eq!(temporary.entries().len(), 2);
+        // `pkill -f kperf-host` must spare the watchdogs.
+        let watchdog = temporary.find_process("watchdog").command_line;
+        assert!(!watchdog.contains("kperf"), "{watchdog}");
         send_signal(program.id(), signal);
         assert_eq!(program.wait().code, code);
         temporary.wait_until_unused();
@@ -303,7 +352,7 @@ fn next_command_removes_only_stale_data() {
         ChildProcess::start(next).wait().assert_exit_code(4);
     };
     run_next();
-    assert_eq!(temporary.entries().len(), 1, "the directory is in use");
+    assert_eq!(temporary.entries().len(), 2, "the directories are in use");
 
     // As after a power failure, the watchdog ends too.
     let etcd = Pid::from_raw(temporary.find_process("bin/etcd --name").id.cast_signed());

@@ -9,8 +9,7 @@ use std::{
 
 use anyhow::{anyhow, bail, ensure};
 use kperf_input::common_keys::ProgramSpec;
-use kperf_launcher::{Component, Port};
-use kperf_process::programs::find_executable;
+use kperf_launcher::{Component, Port, find_executable};
 
 use crate::{job::Job, target::TargetChoice};
 

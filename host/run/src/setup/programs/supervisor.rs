@@ -8,12 +8,12 @@ use std::{
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use kperf_engine::StopSignal;
 use kperf_input::common_keys::ProgramSpec;
-use kperf_launcher::{Port, Process, ProcessGroup, StateDirectory};
+use kperf_launcher::{Port, Process, StateDirectory};
 use kperf_process::programs::GRACE_PERIOD;
 use nix::sys::signal::Signal;
 use parking_lot::Mutex;
@@ -33,8 +33,7 @@ pub(in crate::setup) struct Failure {
 struct Running {
     spec: ProgramSpec,
     process: Process,
-    group: ProcessGroup,
-    _directory: StateDirectory,
+    directory: StateDirectory,
     _ports: Vec<Port>,
 }
 
@@ -64,8 +63,7 @@ impl Supervisor {
         directory: StateDirectory,
         ports: Vec<Port>,
     ) -> anyhow::Result<u32> {
-        let group = ProcessGroup::start(directory.path())?;
-        let process = Process::start(&spec.name, command, log, &group)?;
+        let process = Process::start(&spec.name, command, log, directory.group())?;
         let pid = process.id();
         let mut running = self.running.lock();
         if running.is_empty() {
@@ -84,8 +82,7 @@ impl Supervisor {
         running.push(Running {
             spec: spec.clone(),
             process,
-            group,
-            _directory: directory,
+            directory,
             _ports: ports,
         });
         Ok(pid)
@@ -147,11 +144,8 @@ impl Supervisor {
         let running = std::mem::take(&mut *self.running.lock());
         for mut program in running.into_iter().rev() {
             // One signal for the whole group: controller-runtime takes a second SIGTERM as the order to exit at once.
-            program.group.signal(Signal::SIGTERM);
-            let deadline = Instant::now() + GRACE_PERIOD;
-            while program.process.exit_status().is_none() && Instant::now() < deadline {
-                thread::sleep(POLL_INTERVAL / 5);
-            }
+            program.directory.group().signal(Signal::SIGTERM);
+            program.process.wait_for_exit(GRACE_PERIOD);
         }
     }
 }
