@@ -183,6 +183,11 @@ fn children_are_collected_without_a_controller_manager() {
         metric(&report, "controller_reconciles", &[]) >= Some(20.0),
         "{text}"
     );
+    let target = report["environment"]["target"].as_str().unwrap();
+    assert!(
+        target.ends_with("the garbage collector of kperf-host"),
+        "{target}"
+    );
     let labels = [("resource", "configmaps"), ("statistic", "count")];
     assert!(
         metric(&report, "component_metric", &labels) >= Some(5.0),

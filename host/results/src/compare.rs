@@ -138,8 +138,10 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
     // A table checks the loads and the tolerances itself, because its variants may differ on purpose.
     let runs = [before, after].map(run_selection::valid).concat();
     let measures = Vec::from_iter(comparison.rows.iter().map(|row| row.measure));
+    let machine = runs.iter().copied().find_map(Obstacle::from_machine);
     comparison.evidence.obstacle = LoadIntensities::from_iter(runs)
         .obstacle()
+        .or(machine.filter(|_| !tolerances.is_empty()))
         .or_else(|| unused_tolerance(tolerances, &measures));
     comparison
 }

@@ -5,14 +5,20 @@
 //! | `controlPlane/etcd` | the component's version |
 //! | `controlPlane/etcd/--unsafe-no-fsync` | the value of a flag |
 //! | `sameProcess/controller` | the process that a benchmark has observed a second time under this name |
+//! | `machineCpuSaturated` | `true` if the processes and the load generator ran out of CPU time |
 
 use kperf_report::{Labels, Report};
+use run_result::rates::measured;
+
+use crate::descriptor::is_search;
 
 const CONTROL_PLANE_PREFIX: &str = "controlPlane/";
 const ALIAS_PREFIX: &str = "sameProcess/";
 
 /// The start of the target's description. The port of the target differs in every run, so it does not identify it.
 pub const CONTROL_PLANE_TARGET: &str = "local control plane";
+
+pub const CPU_SATURATED_KEY: &str = "machineCpuSaturated";
 
 pub fn version_key(component: &str) -> String {
     format!("{CONTROL_PLANE_PREFIX}{component}")
@@ -33,6 +39,16 @@ fn entries<'a>(report: &'a Report, prefix: &'a str) -> impl Iterator<Item = (&'a
 
 pub fn has_control_plane(report: &Report) -> bool {
     versions(report).next().is_some()
+}
+
+/// True if the run has measured a maximum throughput, and the machine's CPU has limited it.
+pub(crate) fn is_throughput_limited_by_machine(report: &Report) -> bool {
+    let phases = measured::phases(&report.phases).enumerate();
+    // A bulk operation after the first may follow the pace of the first, as the deletes of a flow do.
+    let mut sources = phases.filter(|(index, phase)| *index == 0 || !phase.is_bulk());
+    let is_unpaced = sources
+        .any(|(_, phase)| phase.setting("rate") == Some("0") && phase.setting("stages").is_none());
+    report.environment.contains_key(CPU_SATURATED_KEY) && (is_unpaced || is_search(report))
 }
 
 /// Returns the name and the version of each component of a local control plane.

@@ -27,9 +27,9 @@ use self::{
 };
 use crate::{
     compare::{
-        LoadIntensities, Measure, Stopping, Tolerance, effect::Effect, metric_extraction::measures,
-        pass_margin, run_selection, samples::is_quorum, tolerance, tolerates_failures, trim,
-        unused_tolerance, unused_tolerance_findings,
+        LoadIntensities, Measure, Obstacle, Stopping, Tolerance, effect::Effect,
+        metric_extraction::measures, pass_margin, run_selection, samples::is_quorum, tolerance,
+        tolerates_failures, trim, unused_tolerance, unused_tolerance_findings,
     },
     overall_result::{has_unaccounted_work, no_success_outcome},
     threshold::undelivered_load,
@@ -69,6 +69,8 @@ pub struct TableBuilder {
     compared: BTreeMap<Vec<String>, Vec<Report>>,
     round_trips: RoundTrips,
     loads: LoadIntensities,
+    /// Set if the CPU of the machine has limited a valid run.
+    machine_limit: Option<Obstacle>,
     has_thresholds: bool,
     /// Includes the thresholds that a benchmark evaluates itself.
     has_any_thresholds: bool,
@@ -112,6 +114,10 @@ impl TableBuilder {
         let readings = report.and_then(|report| self.measure(&mut run, report));
         if let Some(report) = report.filter(|_| readings.is_some()) {
             self.round_trips.add(&levels, report);
+            self.machine_limit = self
+                .machine_limit
+                .take()
+                .or_else(|| Obstacle::from_machine(report));
         }
         self.run_ids
             .extend(report.map(|report| (run.report.clone(), report.run_id.clone())));
@@ -477,6 +483,7 @@ impl TableBuilder {
                 format!("{problem}; fix the cause in the footnotes, then {remedy}")
             });
         let obstacle = (self.loads.obstacle())
+            .or_else(|| self.machine_limit.clone())
             .or_else(|| unused_tolerance(&self.tolerances, &self.measured().0))
             .filter(|_| is_gate && is_strict);
         let problem = problem.or(obstacle.map(|obstacle| obstacle.with_remedy()));

@@ -69,7 +69,7 @@ fn complete_report(active: &mut ActiveRun<impl Measurement>, live: &LiveView) {
     run.job.input_warnings.add_to(&mut measured.report);
     record_timeout(run, &mut measured.report);
     if let Some(plane) = run.target.control_plane() {
-        control_plane_facts::add_to(&mut measured.report, plane);
+        control_plane_facts::add_to(&mut measured.report, &run.job.setup, plane);
     }
     run.add_observation(&mut measured.report);
     let note = idle_time_note(&measured.report);

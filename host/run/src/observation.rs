@@ -164,11 +164,10 @@ impl Run {
         work.objects = observation.objects.lock().unwrap_or(work.objects);
         let runtime = observation.observer.runtime();
         runtime.block_on(period.results(work)).add_to(report);
-        let (start, end) = self.period.bounds();
-        let machine = observation.machine.as_ref();
-        report
-            .findings
-            .extend(machine.and_then(|machine| machine.finding(start, end)));
+        if let Some(machine) = &observation.machine {
+            let (start, end) = self.period.bounds();
+            machine.add_to(report, start, end);
+        }
         runtime.block_on(observation.profiles.finish());
         report.findings.extend(observation.profiles.take_findings());
     }

@@ -18,7 +18,6 @@ use kperf_cluster::{
     garbage_collector,
 };
 use kperf_input::common_keys::substitute_run_scope;
-use kperf_launcher::Component;
 use kperf_monitoring::{
     observe::Observer,
     server_metrics::{ServerMetrics, request_labels::SeriesClasses},
@@ -38,6 +37,7 @@ use super::{
     LiveThresholds, Observation, Period, Timeout,
     cleanup_command::{self, LatestCommand},
     consent::Consent,
+    control_plane_facts::collects_garbage,
     exit_hooks::{ExitHook, ExitStep},
     interim_summary::InterimSummary,
     job::Job,
@@ -242,10 +242,7 @@ fn start_observation(
     if plane.is_none() && job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {
         job.server = ServerMetrics::WithComponents;
     }
-    // Without the controller manager, only a started program creates objects that have owners.
-    if plane.is_some_and(|plane| !plane.has(Component::ControllerManager))
-        && job.setup.starts_programs()
-    {
+    if plane.is_some_and(|plane| collects_garbage(&job.setup, plane)) {
         let _guard = observer.runtime().enter();
         tokio::spawn(garbage_collector::run(Cluster::new(&target.server)?));
     }

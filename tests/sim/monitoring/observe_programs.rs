@@ -123,3 +123,43 @@ fn operator_file_needs_the_name_of_its_controller_among_several_programs() {
     file["metrics"] = json!({"component": "second"});
     validate(&kperf, &file, "");
 }
+
+/// All runs are copies of one run, so only the machine's state differs between the cases.
+#[test]
+fn saturated_machine_prevents_a_pass_only_without_a_rate() {
+    let kperf = kperf!();
+    let load = "run --plugin stale_get --sim=pods=0 --total=20 --output=json=r.json";
+    for (pace, is_saturated, is_limited) in [
+        ("--client=1", true, true),
+        ("--client=1", false, false),
+        ("--rate=50", true, false),
+    ] {
+        kperf
+            .run(&Vec::from_iter(load.split(' ').chain([pace])))
+            .assert_exit_code(0);
+        let mut report = kperf.json("r.json");
+        if is_saturated {
+            report["environment"]["machineCpuSaturated"] = json!("true");
+        }
+        for name in ["old/1", "old/2", "old/3", "new/1", "new/2", "new/3"] {
+            report["run_id"] = json!(name.replace('/', "-"));
+            report["labels"] = json!({"build": name.split('/').next()});
+            kperf.write(&format!("{name}.json"), &report.to_string());
+        }
+        for command in [
+            "compare old -- new",
+            "report --by=build --baseline=build=old old new",
+        ] {
+            let mut arguments = Vec::from_iter(command.split(' '));
+            arguments.insert(1, "--tolerance=50%");
+            let output = kperf.run(&arguments);
+            let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
+            assert_eq!(
+                text.contains("CPU limited the throughput"),
+                is_limited,
+                "{pace}: {text}"
+            );
+            assert!(!is_limited || output.code == Some(3), "{text}");
+        }
+    }
+}

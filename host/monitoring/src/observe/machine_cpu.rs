@@ -10,8 +10,8 @@ use std::{
 };
 
 use kperf_cluster::server_metrics::ThrottlingMonitor;
-use kperf_report::Finding;
-use kperf_results::names::code;
+use kperf_report::{Finding, Report};
+use kperf_results::{local_processes::CPU_SATURATED_KEY, names::code};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
@@ -33,8 +33,17 @@ impl MachineCpu {
         Self { saturated }
     }
 
-    /// Returns a warning if the CPU was saturated for a significant part of the period.
-    pub fn finding(&self, start: SystemTime, end: SystemTime) -> Option<Finding> {
+    /// Records in the report if the CPU was saturated for a significant part of the period.
+    pub fn add_to(&self, report: &mut Report, start: SystemTime, end: SystemTime) {
+        if let Some(finding) = self.finding(start, end) {
+            report
+                .environment
+                .insert(CPU_SATURATED_KEY.to_owned(), true.to_string());
+            report.findings.push(finding);
+        }
+    }
+
+    fn finding(&self, start: SystemTime, end: SystemTime) -> Option<Finding> {
         let overlap =
             |span: &Range<SystemTime>| span.end.min(end).duration_since(span.start.max(start)).ok();
         let saturated: Duration = self.saturated.lock().iter().filter_map(overlap).sum();

@@ -15,7 +15,7 @@ use super::{
     },
     samples::is_quorum,
 };
-use crate::names::code;
+use crate::{local_processes::is_throughput_limited_by_machine, names::code};
 
 /// From this many runs, a single failure need not be due to the change, even if the baseline has none.
 const MIN_RUNS_FOR_ONE_FAILURE: usize = 10;
@@ -121,14 +121,21 @@ pub(super) enum MissingResults {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Obstacle {
     DifferentLoads,
+    /// The machine's CPU has capped the throughput, which can hide any difference between the variants.
+    MachineCpu,
     /// The scope of a tolerance that applies to no measured metric.
     UnusedTolerance(String),
 }
 
 impl Obstacle {
+    pub(crate) fn from_machine(report: &Report) -> Option<Self> {
+        is_throughput_limited_by_machine(report).then_some(Self::MachineCpu)
+    }
+
     pub(crate) fn with_remedy(&self) -> String {
         let remedy = match self {
             Self::DifferentLoads => "use only runs with the same load",
+            Self::MachineCpu => "set a rate that leaves CPU time idle, or use more cores",
             Self::UnusedTolerance(_) => "measure such a metric, or remove the tolerance",
         };
         format!("{self}; {remedy}")
@@ -141,7 +148,8 @@ impl fmt::Display for Obstacle {
             Self::DifferentLoads => f.write_str(
                 "the runs differ in their rate or clients, so they cannot rule out a regression",
             ),
-            Self::UnusedTolerance(scope) => {
+            Self::MachineCpu => f.write_str("this machine's CPU limited the throughput, so the runs cannot rule out a regression"),
+ Self::UnusedTolerance(scope) => {
                 write!(f, "the tolerance {scope} applies to no measured metric")
             }
         }
