@@ -141,7 +141,7 @@ pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) ->
     let machine = runs.iter().copied().find_map(Obstacle::from_machine);
     comparison.evidence.obstacle = LoadIntensities::from_iter(runs)
         .obstacle()
-        .or(machine.filter(|_| !tolerances.is_empty()))
+        .or(machine)
         .or_else(|| unused_tolerance(tolerances, &measures));
     comparison
 }

@@ -16,7 +16,7 @@ use kperf_report::{Finding, Report};
 
 use self::series::{MetricSeries, collect_series, skipped_runs, trends};
 use super::{
-    LoadIntensities, Measure, Row, Tolerance,
+    LoadIntensities, Measure, Obstacle, Row, Tolerance,
     change_points::MIN_SEGMENT_LEN,
     comparability,
     inconclusive::{self, Evidence, MissingResults, is_success},
@@ -116,6 +116,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
             has_tolerance: !tolerances.is_empty(),
             obstacle: LoadIntensities::from_iter(included.iter().copied())
                 .obstacle()
+                .or_else(|| included.iter().copied().find_map(Obstacle::from_machine))
                 .or_else(|| unused_tolerance(tolerances, &measures)),
             ..Evidence::default()
         },

@@ -205,7 +205,11 @@ impl Evidence {
 
     /// True if the exit code is 0, and the intervals of the rows tell what the runs have ruled out.
     pub(super) fn can_state_sensitivity(&self, outcome: Outcome) -> bool {
-        is_success(outcome) && self.obstacle != Some(Obstacle::DifferentLoads)
+        is_success(outcome)
+            && !matches!(
+                self.obstacle,
+                Some(Obstacle::DifferentLoads | Obstacle::MachineCpu)
+            )
     }
 
     fn record(&mut self, finding: Option<Finding>) -> Option<Finding> {
