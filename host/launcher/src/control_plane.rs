@@ -303,13 +303,15 @@ impl ControlPlane {
         let has_crash = self.ensure_running().is_err();
         let mut tails = Vec::new();
         for process in self.processes.lock().values_mut() {
-            if !has_crash || process.exit_status().is_some() {
-                tails.push(format!(
-                    "the last log lines of {}:\n{}",
-                    process.name(),
-                    process.log_tail()
-                ));
-            }
+            let heading = match process.ensure_running() {
+                Err(exit) => exit.to_string(),
+                Ok(()) if has_crash => continue,
+                Ok(()) => format!("{} is running", process.name()),
+            };
+            tails.push(format!(
+                "{heading}; its last log lines:\n{}",
+                process.log_tail()
+            ));
         }
         tails.join("\n")
     }
