@@ -42,6 +42,7 @@ pub fn from_path(path: &str) -> Option<String> {
 /// in a pod.
 pub fn is_default(manager: &str) -> bool {
     let is_index = |text: &str| text.parse::<u32>().is_ok();
+    // The parts are in reverse order: `web-3` has the index first, and `web-3-x7k2p` the suffix.
     match manager.rsplit('-').take(3).collect::<Vec<_>>()[..] {
         [index, _, ..] if is_index(index) => true,
         [suffix, index, _] => suffix.len() == POD_SUFFIX_CHARS && is_index(index),
@@ -65,11 +66,13 @@ impl Creator {
             if labellers.peek().is_none() {
                 return Self::Unknown;
             }
+            // The object is the run's if one of the run's managers wrote the label, or an annotated manager wrote any field.
             labellers.any(|entry| is_own(entry) || manager(entry) == LABELLING_MANAGER)
                 || entries(metadata).any(|entry| is_annotated(metadata, manager(entry)))
         } else if entries(metadata).next().is_none() {
             return Self::Unknown;
         } else {
+            // The object must not have the label of another run, and other managers may have written only metadata.
             metadata["labels"][RUN_LABEL].is_null()
                 && entries(metadata).any(is_own)
                 && entries(metadata).all(|entry| is_own(entry) || !owns_content(entry))
@@ -96,6 +99,7 @@ pub(crate) fn manager(entry: &Value) -> &str {
     entry["manager"].as_str().unwrap_or_default()
 }
 
+/// Returns whether a [`MANAGER_ANNOTATION`] names `manager` as a field manager of the run's loads.
 fn is_annotated(metadata: &Value, manager: &str) -> bool {
     let mut annotations = metadata["annotations"].as_object().into_iter().flatten();
     annotations.any(|(key, value)| key.starts_with(MANAGER_ANNOTATION) && value == manager)

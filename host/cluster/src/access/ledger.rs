@@ -2,6 +2,9 @@
 //!
 //! The session, the loads and the runners write to one ledger, and the cleanup reads it. A user who cannot search the whole
 //! cluster has no other way to find the objects, so a collection is recorded before its first creation is sent.
+//!
+//! A *collection* is the objects of one resource in one namespace, and a *creation* is a request that may create an object.
+//! A runner is another process, so its grants stand in for its collections until its group has reported them.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -25,7 +28,8 @@ pub enum Writer {
     Runner,
 }
 
-/// What is known about the creations in a collection. The state only advances, so a collection has few announcements.
+/// What is known about the creations in a collection. The state only advances in this order, so the ledger
+/// changes, and must be announced to other processes, only a few times for each collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Creations {
     /// The first creation is about to be sent.
@@ -48,11 +52,13 @@ pub struct Entry<'a> {
     pub may_have_objects: bool,
 }
 
+/// The collections of one writer and one resource.
 #[derive(Clone, Debug)]
 struct Kind {
     resource: Arc<Resource>,
-    /// The state of the request from which `resource` comes. The server may not serve the version of a failed request.
-    best: Creations,
+    /// The highest state of any creation. `resource` comes from that request, because the server may not serve the API
+    /// version of a failed request.
+    highest_state: Creations,
     namespaces: BTreeMap<String, Creations>,
 }
 
@@ -82,34 +88,37 @@ impl Ledger {
         let key = (writer, resource.to_string());
         let is_bounded = writer == Writer::Load;
         if is_bounded && !self.has_capacity(&key, creations) {
-            let is_lost = creations >= Creations::Possible && !self.has_too_many_kinds;
-            self.revision += u64::from(is_lost);
-            self.has_too_many_kinds |= is_lost;
+            // The kind gets no entry. If it may have objects, the cleanup must search for every kind.
+            let is_first_overflow = creations >= Creations::Possible && !self.has_too_many_kinds;
+            self.revision += u64::from(is_first_overflow);
+            self.has_too_many_kinds |= is_first_overflow;
             return;
         }
         let kind = self.kinds.entry(key).or_insert_with(|| Kind {
             resource: Arc::clone(resource),
-            best: creations,
+            highest_state: creations,
             namespaces: BTreeMap::new(),
         });
-        if creations > kind.best {
-            (kind.resource, kind.best) = (Arc::clone(resource), creations);
+        if creations > kind.highest_state {
+            (kind.resource, kind.highest_state) = (Arc::clone(resource), creations);
         }
-        let has_changed = match creations {
-            _ if !is_bounded || kind.has_capacity(namespace, creations) => {
-                advance(&mut kind.namespaces, namespace, creations)
-            }
-            // The other namespaces may accept the creations.
-            Creations::Rejected => false,
-            _ => advance(&mut kind.namespaces, WHOLE_CLUSTER, creations),
+        let has_changed = if !is_bounded || kind.has_capacity(namespace, creations) {
+            advance(&mut kind.namespaces, namespace, creations)
+        } else if creations == Creations::Rejected {
+            // One rejection does not stand for the whole cluster: the other namespaces may accept the creations.
+            false
+        } else {
+            // There are too many namespaces to name, so the objects count as being anywhere.
+            advance(&mut kind.namespaces, WHOLE_CLUSTER, creations)
         };
         self.revision += u64::from(has_changed);
     }
 
     /// Kinds whose creations were rejected do not displace those with objects.
     fn has_capacity(&self, key: &(Writer, String), creations: Creations) -> bool {
-        let competitors = (self.kinds.iter())
-            .filter(|((writer, _), kind)| *writer == Writer::Load && kind.best >= creations);
+        let competitors = (self.kinds.iter()).filter(|((writer, _), kind)| {
+            *writer == Writer::Load && kind.highest_state >= creations
+        });
         self.kinds.contains_key(key) || competitors.count() < MAX_LOAD_KINDS
     }
 
@@ -175,7 +184,8 @@ impl Ledger {
 
     fn may_have_objects(&self, writer: Writer, creations: Creations) -> bool {
         match (writer, creations) {
-            // A load records every outcome that may have created an object, but a cancelled request of the session has none.
+            // A load advances the state after every outcome that may have created an object. A cancelled request of the
+            // session has no outcome, so it stays pending although it may have created one.
             (_, Creations::Pending) => writer == Writer::Session,
             (_, Creations::Rejected) => false,
             (Writer::Runner, Creations::Possible) => self.has_missing_reports(),

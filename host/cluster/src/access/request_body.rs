@@ -40,6 +40,7 @@ impl Labeller {
         let run_label = format!(r#""{RUN_LABEL}":"{run}""#);
         // A label's key and value are shorter than 128 bytes, so each length takes one byte.
         let field = |tag: u8, text: &str| [&[tag, text.len() as u8], text.as_bytes()].concat();
+        // A map entry has the key as field 1 (tag 0x0a) and the value as field 2 (tag 0x12).
         let entry = [field(0x0a, RUN_LABEL), field(0x12, run.as_str())].concat();
         Self {
             protobuf_run_label: Finder::new(&entry).into_owned(),
@@ -51,6 +52,7 @@ impl Labeller {
 
     /// Returns whether the generator has written the run label itself.
     pub fn is_labelled(&self, body: &[u8]) -> bool {
+        // Kubernetes' protobuf encoding starts with this magic number.
         let label = if body.starts_with(b"k8s\0") {
             &self.protobuf_run_label
         } else {
@@ -97,12 +99,14 @@ fn replace_map(
 ) -> Option<Vec<u8>> {
     let metadata = serde_json::from_slice::<Object<'_>>(body).ok()?.metadata;
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(metadata.get()).ok()?;
+    // Each `RawValue` borrows from `body`, so its address gives its position in `body`.
     let offset = |part: &RawValue| part.get().as_ptr().addr() - body.as_ptr().addr();
     let old = fields.get(key);
     let map = edit(serde_json::from_str(old.map_or("null", |old| old.get())).ok()?);
     let (start, length, text) = match old {
         Some(old) => (offset(old), old.get().len(), map),
         None => {
+            // Insert the map as the first member, right after the `{` of `metadata`.
             let separator = if fields.is_empty() { "" } else { "," };
             (
                 offset(metadata) + 1,

@@ -6,6 +6,9 @@
 //!
 //! That correction detects a clock that was ahead. It detects a clock that was behind only if the error exceeds a minute and the
 //! run's namespace still exists. Otherwise, and behind a proxy that sends a wrong `Date`, only `managedFields` shows a copied label.
+//!
+//! `managedFields` has one entry for each field manager and operation, with the fields that the entry owns and the time of its
+//! last change. A *labeller* is an entry that owns the run label.
 
 use serde_json::Value;
 
@@ -41,9 +44,10 @@ impl RunStart {
     }
 }
 
-/// The objects that cannot have existed before the run.
+/// What the objects that the run has certainly created show about its start.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StartEvidence {
+    /// The earliest `creationTimestamp` of these objects.
     oldest_second: Option<i64>,
     /// A run creates the namespace that is named after it before most other objects.
     has_run_namespace: bool,
@@ -62,7 +66,8 @@ impl StartEvidence {
         if is_recorded || is_named || was_created_with_label(metadata) {
             self.merge(Self {
                 oldest_second: creation_second(metadata),
-                // A run with a record is still in progress, so its ID is not from an earlier release.
+                // A run that still has its recorded UIDs is in progress. Its ID is not from an earlier release, so it
+                // needs no correction for a clock that was behind.
                 has_run_namespace: is_named && !is_recorded && resource.is("", "namespaces"),
             });
         }
@@ -77,9 +82,12 @@ impl StartEvidence {
         self.has_run_namespace |= other.has_run_namespace;
     }
 
+    /// Returns the start time in the run ID, corrected if the evidence contradicts it.
     pub(crate) fn run_start(self, run: &RunId) -> RunStart {
         RunStart(run.start_second().map(|start| match self.oldest_second {
+            // The clock was ahead.
             Some(oldest) if oldest < start => oldest,
+            // The clock was behind.
             Some(oldest) if self.has_run_namespace && oldest > start + MAX_START_DELAY_SECS => {
                 oldest
             }
@@ -123,19 +131,33 @@ fn was_created_with_label(metadata: &Value) -> bool {
 pub(crate) fn was_labelled_later(metadata: &Value) -> bool {
     let (labellers, others): (Vec<&Value>, Vec<&Value>) =
         entries(metadata).partition(|entry| owns_run_label(entry));
-    let added_first_label = |entry: &Value| !owned_labels(entry)["."].is_null();
-    let is_preceded = |labeller: &Value, other: &Value| {
-        let is_older = parse_second(&other["time"]) < parse_second(&labeller["time"]);
-        // A server-side apply never owns the map.
-        let found_labels = labeller["operation"] == "Update" && !added_first_label(labeller);
-        added_first_label(other)
-            || (is_older && (found_labels || (owns_content(other) && !owns_content(labeller))))
-    };
     !labellers.is_empty()
+        // The run itself labels the objects of its updates and applies afterwards, as `LABELLING_MANAGER`.
         && labellers.iter().all(|labeller| {
             manager(labeller) != LABELLING_MANAGER
-                && others.iter().any(|other| is_preceded(labeller, other))
+                && others.iter().any(|other| wrote_before(other, labeller))
         })
+}
+
+/// Returns whether `other` evidently wrote the object before `labeller` did. An older time alone is no proof: the run may
+/// have created the object, and updated it after a controller's change.
+fn wrote_before(other: &Value, labeller: &Value) -> bool {
+    let is_older = parse_second(&other["time"]) < parse_second(&labeller["time"]);
+    let only_other_owns_content = owns_content(other) && !owns_content(labeller);
+    created_label_map(other)
+        || (is_older && (added_to_existing_labels(labeller) || only_other_owns_content))
+}
+
+/// Returns whether an entry added the object's first label. In `managedFields`, the key `.` stands for the map itself:
+/// `"f:labels": {".": {}, "f:app": {}}` means that the entry created `labels` and set `app`.
+fn created_label_map(entry: &Value) -> bool {
+    !owned_labels(entry)["."].is_null()
+}
+
+/// Returns whether the object already had labels when `labeller` added the run label. A server-side apply never owns the
+/// map itself, so only the operation `Update` can show this.
+fn added_to_existing_labels(labeller: &Value) -> bool {
+    labeller["operation"] == "Update" && !created_label_map(labeller)
 }
 
 #[cfg(test)]
