@@ -51,9 +51,11 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
                     .http2_keep_alive_timeout(idle / 2);
             }
             let name = FixedServerNameResolver::new(tls.server_name.clone());
-            HttpsConnector::new(dial, config, false, Arc::new(name))
+            let force_https = false;
+            HttpsConnector::new(dial, config, force_https, Arc::new(name))
         }
         None => {
+            // The connector requires a TLS configuration even for plain HTTP, which never uses it.
             let provider = kperf_engine::config::crypto_provider();
             let without_roots = ClientConfig::builder_with_provider(provider.into())
                 .with_safe_default_protocol_versions()?

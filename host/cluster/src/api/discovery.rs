@@ -139,7 +139,7 @@ pub(crate) fn root(group: &str, version: &str) -> String {
     }
 }
 
-/// Resources by group version, then by kind.
+/// Resources by group version, then by kind (`Pod`) and also by plural name (`pods`).
 type ResourceCache = HashMap<String, HashMap<String, Arc<Resource>>>;
 
 #[derive(Debug, Default)]
@@ -286,8 +286,12 @@ fn split_api_version(api_version: &str) -> Result<(&str, &str), ApiFailure> {
                 .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'.' | b'-'))
             && !text.starts_with('.')
     };
-    let group_matches_slash = group.is_empty() != api_version.contains('/');
-    if group_matches_slash && (group.is_empty() || is_name(group)) && is_name(version) {
+    let is_valid_group = if api_version.contains('/') {
+        is_name(group)
+    } else {
+        group.is_empty()
+    };
+    if is_valid_group && is_name(version) {
         Ok((group, version))
     } else {
         Err(ApiFailure::invalid(format!(

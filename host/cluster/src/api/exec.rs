@@ -30,6 +30,8 @@ pub struct Command {
 
 /// stdin, stdout, stderr, and the command's final `Status`.
 type Streams = [Vec<u8>; 4];
+/// The index of the `Status` in [`Streams`].
+const STATUS_STREAM: usize = 3;
 
 impl Cluster {
     /// Runs the command and returns its stdout. A non-zero exit code is an error.
@@ -71,17 +73,17 @@ async fn read_streams(
     max_bytes: usize,
 ) -> io::Result<Option<Streams>> {
     let mut streams = Streams::default();
-    let (mut remaining, mut stream) = (max_bytes, 0);
+    let (mut remaining, mut stream_index) = (max_bytes, 0);
     loop {
-        let data = match read_frame(&mut socket, &mut stream, remaining).await {
+        let data = match read_frame(&mut socket, &mut stream_index, remaining).await {
             Ok(Some(data)) => data,
             Err(error) if error.kind() == io::ErrorKind::FileTooLarge => return Ok(None),
-            Err(error) if streams[3].is_empty() => return Err(error),
+            Err(error) if streams[STATUS_STREAM].is_empty() => return Err(error),
             // A kubelet may close the connection without sending a close frame.
             Ok(None) | Err(_) => return Ok(Some(streams)),
         };
         remaining -= data.len();
-        if let Some(stream) = streams.get_mut(stream) {
+        if let Some(stream) = streams.get_mut(stream_index) {
             stream.extend(data);
         }
     }

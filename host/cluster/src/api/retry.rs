@@ -162,8 +162,9 @@ impl RetryPolicy {
 
 /// Returns whether an idempotent call should be retried after this failure.
 pub fn is_retryable(failure: &ApiFailure) -> bool {
+    let (first_retry, no_jitter) = (1, 0.0);
     RetryPolicy::for_host()
-        .backoff(failure, Idempotent::Yes, 1, 0.0)
+        .backoff(failure, Idempotent::Yes, first_retry, no_jitter)
         .is_some()
 }
 
@@ -210,24 +211,29 @@ where
         may_have_executed: false,
     };
     let mut first_failure = tokio::time::Instant::now();
-    let (mut policy, mut outage_retries) = (*policy, 0);
+    let (mut policy, mut retries_before_recovery) = (*policy, 0);
     let mut was_unreachable = false;
     while let Err(failure) = &outcome.result {
-        // The first responses after an outage may come from a starting server, so they get retries of their own, once.
-        if was_unreachable && failure.status != 0 && outage_retries == 0 {
-            (policy, outage_retries) = (policy.with_forbidden_retries(), outcome.retries);
+        // The first responses after an outage may come from a server that is starting. So the retry count and the window
+        // start again, and a 403 is retried too. This happens only after the first outage.
+        let has_response = failure.status != 0;
+        if was_unreachable && has_response && retries_before_recovery == 0 {
+            policy = policy.with_forbidden_retries();
+            retries_before_recovery = outcome.retries;
             first_failure = tokio::time::Instant::now();
         }
         was_unreachable = failure.code == Code::Unreachable;
-        let window = match failure.status {
-            0 => policy.max_outage,
-            _ if failure.code == Code::Throttled || failure.retry_after.is_some() => Duration::MAX,
-            _ => policy.transient_window,
+        let window = if !has_response {
+            policy.max_outage
+        } else if failure.code == Code::Throttled || failure.retry_after.is_some() {
+            Duration::MAX
+        } else {
+            policy.transient_window
         };
         if first_failure.elapsed() >= window {
             break;
         }
-        let retry = outcome.retries - outage_retries + 1;
+        let retry = outcome.retries - retries_before_recovery + 1;
         let Some(delay) = policy.backoff(failure, idempotent, retry, random_fraction()) else {
             break;
         };

@@ -72,6 +72,7 @@ pub(crate) async fn check_status(
     let (head, body) = response.into_parts();
     let body = Limited::new(body, MAX_ERROR_BYTES).collect().await;
     let mut body = body.map(|body| body.to_bytes()).unwrap_or_default();
+    // HTML would make the error message unreadable.
     if body.trim_ascii_start().starts_with(b"<") {
         body = Bytes::from(head.status.canonical_reason().unwrap_or("an HTML page"));
     }
@@ -89,6 +90,7 @@ pub(super) async fn read_frame(
     if opcode == CLOSE {
         return Ok(None);
     }
+    // The lengths 126 and 127 announce a 16-bit and a 64-bit length. A server never sets the mask bit of this byte.
     let length = match socket.read_u8().await? {
         126 => socket.read_u16().await?.into(),
         127 => socket.read_u64().await?,
@@ -102,6 +104,7 @@ pub(super) async fn read_frame(
     match opcode {
         BINARY if length > 0 => *channel = payload.remove(0).into(),
         CONTINUATION => {}
+        // Other frames, such as pings, have no data of a channel.
         _ => payload.clear(),
     }
     Ok(Some(payload))
