@@ -1,5 +1,8 @@
 //! A compiled spec: all its paths merged into one tree, so that each object is parsed once, and the checks on the
 //! extracted values.
+//!
+//! Each distinct path, such as `/status/phase`, gets a *slot*: an index into the list of values that are extracted from an
+//! object. Checks and captures refer to their values by slot.
 
 use kperf_formats::json_pointer::{self, Selector};
 
@@ -87,14 +90,17 @@ impl Node {
 pub(crate) struct CompiledMilestone {
     pub(crate) checks: Vec<CompiledCheck>,
     pub(crate) deleted: bool,
+    /// The slot of the field in which the API records the time of the milestone.
     pub(crate) api_time: Option<usize>,
 }
 
+/// A compiled [`TrackSpec`].
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub(crate) root: Node,
     pub(crate) slot_count: usize,
     pub(crate) milestones: Vec<CompiledMilestone>,
+    /// The slots whose latest values are stored with each object.
     pub(crate) captures: Vec<usize>,
     /// For pods: the slot of the scheduler's message about an unschedulable pod. The field is removed once the pod is
     /// scheduled.

@@ -1,6 +1,8 @@
 //! Extracts the few values that a plan needs from JSON text. All other values are skipped without being deserialised.
 //!
 //! Each slot borrows the text of its value from the input, so nothing is copied.
+//!
+//! A plan is a tree of the JSON paths that a tracker reads. Each path has a *slot*, which is its index in [`Slots`].
 
 use serde::Deserialize;
 
@@ -129,6 +131,7 @@ fn extract_elements<'a>(
     depth: usize,
 ) -> Result<(), ScanError> {
     // A selector applies to its first match.
+    // For example, `[type=Ready]` ignores a second condition of that type.
     let mut matched: Vec<&Node> = Vec::new();
     scanner.elements(|scanner, index| {
         let text = scanner.value()?;

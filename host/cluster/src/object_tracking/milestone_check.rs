@@ -1,4 +1,6 @@
 //! Evaluates milestone checks on raw JSON values.
+//!
+//! A *slot* is an index into the values that were extracted from an object. Each value is still JSON text.
 
 use serde_json::Value;
 
@@ -63,6 +65,7 @@ impl CompiledCheck {
             }
             Predicate::AtLeast(min) => left.and_then(parse_number).is_some_and(|n| n >= *min),
             Predicate::AtMost(max) => left.and_then(parse_number).is_some_and(|n| n <= *max),
+            // An absent left side counts as 0, because the API omits counters such as `status.readyReplicas` while they are 0.
             Predicate::EqualsField(right) => slot_value(slots, *right)
                 .is_some_and(|right| json_texts_equal(left.unwrap_or("0"), right)),
             Predicate::AtLeastField(right) => slot_value(slots, *right)
@@ -115,6 +118,7 @@ fn json_texts_equal(left: &str, right: &str) -> bool {
 fn values_equal(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Number(a), Value::Number(b)) => {
+            // Two different `i64` values can round to the same `f64`, so such a pair must be exactly equal.
             a == b || a.as_f64() == b.as_f64() && !(a.is_i64() && b.is_i64())
         }
         _ => left == right,

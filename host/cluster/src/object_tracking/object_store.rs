@@ -1,5 +1,8 @@
 //! The tracker's state: every object, its timestamps, and the counters. Consumes watch events and list pages, and does
 //! no I/O.
+//!
+//! A *milestone* is a state whose first occurrence is timestamped, such as a pod being ready. A *capture* is a field whose
+//! latest value is stored. *Slots* hold the JSON text of the fields that the plan extracts from an object.
 
 use std::{
     borrow::Cow,
@@ -24,7 +27,8 @@ use super::{
 };
 use crate::object_tracking::request_timing::fallback_uid;
 
-/// A burst lasts as long as the tracker has a backlog. Events that are read further apart are timed nevertheless.
+/// The time between two events of one burst is not measured. A burst lasts as long as the tracker has a backlog, so events
+/// that are read further apart than this count as separate bursts.
 const MAX_BURST_NS: u64 = 100_000_000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -95,9 +99,13 @@ pub enum LineError {
 /// How an object update was received, which determines whether its timestamp is exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UpdateSource {
+    /// From an open watch. Only this timestamp is exact.
     Live,
+    /// Replayed after the watch reconnected.
     Resumed,
+    /// From a list before the first watch.
     Initial,
+    /// From a later list.
     Relist,
 }
 
@@ -147,7 +155,8 @@ pub struct ObjectStore {
     index: HashMap<Uid, u32>,
     namespaces: HashSet<Arc<str>>,
     captured: Interner,
-    /// With a feed, the store has neither deleted objects nor captures.
+    /// The queue for [`Self::take_events`], set by its first call. From then on, captures go into the queued events instead of
+    /// the objects, and objects are removed when they are deleted.
     feed: Option<EventFeed>,
     pub(crate) counts: Counts,
     /// The sequence number of the latest list, used to detect objects that are missing from it.
@@ -287,8 +296,14 @@ impl ObjectStore {
                 let version = slot_string(slots, compiled_spec::RESOURCE_VERSION);
                 let version = version.and_then(|text| text.parse().ok()).unwrap_or(0);
                 self.highest_listed_version = self.highest_listed_version.max(version);
-                result =
-                    self.apply_update(&plan, slots, false, ReadTime::single(received_ns), origin);
+                let is_deleted = false;
+                result = self.apply_update(
+                    &plan,
+                    slots,
+                    is_deleted,
+                    ReadTime::single(received_ns),
+                    origin,
+                );
             }
         })
         .map_err(|error| malformed(error.to_string()))?;
@@ -302,7 +317,7 @@ impl ObjectStore {
     /// Finishes a list. Objects that are missing from it were deleted while no watch was open.
     pub(crate) fn finish_list(&mut self, resource_version: String, received_ns: u64) {
         let plan = Arc::clone(&self.plan);
-        // A removal moves only the last object.
+        // Iterate backwards, because `remove` moves the last object into the gap.
         for index in (0..self.objects.len()).rev() {
             let object = &mut self.objects[index];
             if object.alive && object.list_generation != self.list_generation {
@@ -329,8 +344,9 @@ impl ObjectStore {
             return Ok(());
         };
         object.list_generation = self.list_generation;
-        if object.alive == is_deleted {
-            object.alive = !is_deleted;
+        let is_alive = !is_deleted;
+        if object.alive != is_alive {
+            object.alive = is_alive;
             if is_deleted {
                 self.counts.alive -= 1;
             } else {
@@ -338,12 +354,15 @@ impl ObjectStore {
             }
         }
         let timestamps = object.timestamps.iter().flatten();
-        let last_ns = timestamps.map(|timestamp| timestamp.burst_ns).max();
+        let previous_burst_ns = timestamps.map(|timestamp| timestamp.burst_ns).max();
         let burst_start_ns = read_time
             .burst_start_ns
             .max(read_time.at_ns.saturating_sub(MAX_BURST_NS));
-        let same_burst_ns = last_ns.filter(|last_ns| *last_ns >= burst_start_ns);
-        object.was_seen_late |= last_ns.is_none() && read_time.is_late;
+        // `Some` if the object reached its previous milestone in the same burst as this event.
+        let same_burst_ns =
+            previous_burst_ns.filter(|previous_burst_ns| *previous_burst_ns >= burst_start_ns);
+        object.was_seen_late |= previous_burst_ns.is_none() && read_time.is_late;
+        // The event ends a latency if it reaches a milestone, other than a deletion, in a later burst than the previous one.
         let (mut ends_latency, mut satisfied) = (false, 0);
         let counters = self.counts.reached.iter_mut().zip(&mut self.counts.current);
         for (i, ((milestone, timestamp), (reached, current))) in plan
@@ -366,8 +385,9 @@ impl ObjectStore {
             match timestamp {
                 None if is_satisfied => {
                     *reached += 1;
-                    ends_latency |=
-                        last_ns.is_some() && same_burst_ns.is_none() && !milestone.deleted;
+                    ends_latency |= previous_burst_ns.is_some()
+                        && same_burst_ns.is_none()
+                        && !milestone.deleted;
                     *timestamp = Some(MilestoneTimestamp {
                         received_ns: read_time.at_ns,
                         burst_ns: same_burst_ns.unwrap_or(read_time.at_ns),
@@ -403,9 +423,8 @@ impl ObjectStore {
         }
         let unschedulable_reason = plan
             .unschedulable_slot
-            .and_then(|slot| slot_string(slots, slot));
-        let unschedulable_reason = unschedulable_reason
-            .filter(|unschedulable_reason| !is_deleted && !unschedulable_reason.is_empty());
+            .and_then(|slot| slot_string(slots, slot))
+            .filter(|reason| !is_deleted && !reason.is_empty());
         set_unschedulable(object, &mut self.counts, unschedulable_reason.is_some());
         if unschedulable_reason.is_some()
             && self.counts.unschedulable_reason.as_deref() != unschedulable_reason.as_deref()
@@ -502,7 +521,8 @@ impl ObjectStore {
     }
 }
 
-/// A milestone without checks is reached by the object's first event.
+/// Marks the milestones without checks, which the object's first event reaches. That event was read late, so a latency that
+/// starts at it would be too low.
 fn flag_creation_as_late(object: &mut TrackedObject, plan: &Plan) {
     for (milestone, timestamp) in plan.milestones.iter().zip(&mut object.timestamps) {
         if let Some(timestamp) = timestamp {

@@ -52,7 +52,8 @@ pub struct RequestTimings {
     has_recorded: AtomicBool,
     /// Separate from `timings`, because most objects are never changed.
     writes: Mutex<HashMap<u128, Writes>>,
-    /// When possible owners were requested, by the hash of their namespace and name. Churn reuses names.
+    /// The send times of the creations of objects that may own others, by the hash of their namespace and name. A name has
+    /// several times if the run recreates the object.
     owners_sent_ns: Mutex<HashMap<u64, Vec<u64>>>,
 }
 
@@ -91,7 +92,8 @@ impl RequestTimings {
     /// Returns when the run requested the owner of an object that was first seen at `seen_ns`.
     ///
     /// Controllers start the name of an object with that of its owner, also across a ReplicaSet, which the run never sees.
-    /// If several names match, the earliest request is the safe bound.
+    /// For the pod `web-5d9c-x7k2p`, the candidates are that name, `web-5d9c` and `web`. If several names match, the earliest
+    /// request is the safe bound.
     pub fn owner_sent_ns(&self, namespace: &str, name: &str, seen_ns: u64) -> Option<u64> {
         let owners = self.owners_sent_ns.lock();
         std::iter::successors(Some(name), |name| Some(name.rsplit_once('-')?.0))

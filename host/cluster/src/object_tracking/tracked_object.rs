@@ -1,4 +1,7 @@
 //! A tracked object, and the times at which it reached each milestone.
+//!
+//! A *burst* is a group of watch events that were available together, so their read times do not show how far apart they
+//! happened.
 
 use std::{fmt, sync::Arc};
 
@@ -96,6 +99,7 @@ impl ObjectRecord {
             exact_timestamp(from).filter(|start| !start.late)?,
             exact_timestamp(to)?,
         );
+        // Both milestones were reached by the first event of the object, so the latency is really 0.
         let created_in_state = Some(end.received_ns) == self.first_received_ns()
             && !start.same_burst
             && !end.same_burst;

@@ -21,17 +21,18 @@ const SATURATED_RATIO: f64 = 0.9;
 /// After a pause, the events that have waited and the burst of overdue requests delay new events.
 const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 
-/// Detects that the thread has not run for a while.
+/// Detects that the thread has not run for a while. A timer takes a sample every [`SAMPLE_INTERVAL`]; a sample that is a whole
+/// interval overdue shows a pause.
 #[derive(Debug, Default)]
 pub(crate) struct Pauses {
     next_sample: Option<Instant>,
-    last_end: Option<Instant>,
+    last_pause_end: Option<Instant>,
 }
 
 impl Pauses {
     fn on_sample(&mut self, now: Instant) {
         if self.is_overdue(now) {
-            self.last_end = Some(now);
+            self.last_pause_end = Some(now);
         }
         self.next_sample = Some(now + SAMPLE_INTERVAL);
     }
@@ -41,12 +42,13 @@ impl Pauses {
             .is_some_and(|due| now > due + SAMPLE_INTERVAL)
     }
 
-    /// Whether data may have waited for longer than a sample interval. Its read can precede the first sample after a pause.
+    /// Returns whether data may have waited for longer than a sample interval: its burst of reads has lasted that long, a pause
+    /// has just ended but no sample has recorded it yet, or the thread is still catching up after a pause.
     pub(super) fn is_late(&self, burst_start: Instant, read_at: Instant) -> bool {
         read_at > burst_start + SAMPLE_INTERVAL
             || self.is_overdue(read_at)
             || self
-                .last_end
+                .last_pause_end
                 .is_some_and(|end| burst_start < end + CATCH_UP_TIME)
     }
 }

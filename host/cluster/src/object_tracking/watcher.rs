@@ -98,6 +98,7 @@ impl State {
 enum WatchFailure {
     /// The tracker cannot continue.
     Fatal(TrackError),
+    /// The server has rejected the request, as with a 403. Fatal before the tracker is ready, and later after a grace period.
     Rejected(TrackError),
     /// The resource version has expired on the server, or the watch has stalled at it.
     Expired(String),
@@ -299,6 +300,8 @@ impl Watcher {
         let mut lines = LineSplitter::new(self.options.max_line_bytes);
         let (mut batch, mut burst_start) = (Vec::new(), None);
         let mut parsed_events = 0_u64;
+        // After a long gap the server replays the missed events, and `catch_up` tells them apart from live events.
+        // `end` is the result of the watch, once it has ended.
         let (mut catch_up, mut end) = (None, None);
         if gap.is_some_and(|gap| gap > replayed_events::MAX_LIVE_DELAY) {
             let current_version;
@@ -357,6 +360,7 @@ impl Watcher {
                 }
             }
             let mut read_timeout = deadline.saturating_duration_since(Instant::now());
+            // Silence indicates a dead connection only if the server is known to send bookmarks.
             if self.shared.store.lock().counts.bookmarks > 0 {
                 read_timeout = read_timeout.min(self.options.idle_timeout);
             }
@@ -411,6 +415,7 @@ impl Watcher {
         }
     }
 
+    /// Drains `batch` into the store, and adds the number of applied events to `parsed_events`.
     fn apply_batch(
         &self,
         lines: &mut LineSplitter,
