@@ -1,6 +1,9 @@
 //! Sends GET requests to the replicas of an endpoint. They never receive the user's credentials.
 //!
 //! A URL is dialled directly, and a pod through the API server's proxy or a port forward.
+//!
+//! A *replica* is a pod behind the endpoint's address. If the pods cannot be listed or reached, the address as the user wrote
+//! it, such as a Service, is the only replica.
 
 mod pod_route;
 
@@ -59,13 +62,15 @@ pub struct EndpointClient {
     pub(super) spec: Arc<EndpointSpec>,
     tls: Option<Result<(TlsConnector, ServerName<'static>), String>>,
     replicas: Arc<Mutex<Option<Replicas>>>,
-    /// Set once the address as written has replaced the list of pods.
+    /// Set once requests go to the address as the user wrote it, instead of to its pods.
     skips_pods: Arc<AtomicBool>,
-    /// By replica.
+    /// How each pod is reached, by replica name.
     routes: Arc<parking_lot::Mutex<HashMap<String, Route>>>,
+    /// The service account's token, and when it was issued.
     token: Arc<Mutex<Option<(String, Instant)>>>,
-    /// By replica. A port forward and a TLS handshake cost the API server and the component CPU time.
+    /// Reusable connections, by replica name. A port forward and a TLS handshake cost the API server and the component CPU time.
     connections: Arc<parking_lot::Mutex<HashMap<String, Sender>>>,
+    /// The number of successful requests.
     successes: Arc<AtomicUsize>,
 }
 
@@ -165,7 +170,7 @@ impl EndpointClient {
             let token = self.token(account).await?;
             request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
         }
-        let (host, probes) = match &self.spec.address {
+        let (host, requests_before_reuse) = match &self.spec.address {
             Address::Host(authority) => (authority.to_string(), LOAD_BALANCER_PROBES),
             Address::Process(Some(authority)) => (authority.to_string(), 0),
             _ => (format!("localhost:{}", replica.port), 0),
@@ -173,7 +178,7 @@ impl EndpointClient {
         let request = request.header(header::HOST, &host);
         let request = request.header(header::USER_AGENT, USER_AGENT);
         let request = request.uri(path).body(Empty::new()).map_err(failed)?;
-        let may_reuse = self.successes.load(Relaxed) >= probes;
+        let may_reuse = self.successes.load(Relaxed) >= requests_before_reuse;
         let idle = self.connections.lock().remove(&replica.name);
         // The replica may have closed the idle connection.
         if let Some(sender) = idle.filter(|sender| may_reuse && sender.is_ready())
@@ -268,6 +273,7 @@ impl EndpointClient {
                 "; if the endpoint requires a token, set `serviceAccount` to an account whose ClusterRole may `get` the \
                  non-resource URL `/metrics`"
             }
+            // Status 0 means that there was no response.
             0 | 400 if self.tls.is_none() && self.successes.load(Relaxed) == 0 => {
                 "; if the port serves HTTPS, set `tls` or use https://"
             }

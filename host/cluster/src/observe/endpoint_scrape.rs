@@ -2,6 +2,8 @@
 //!
 //! As in Prometheus, a duplicate series counts once, and a sample is dropped unless its timestamp is later than that of the
 //! previous sample.
+//!
+//! A *quantity* is the CPU time, the memory, or a metric that the user has selected. It consists of one or more series.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -102,6 +104,7 @@ impl Scrape {
         Some(self.time - self.start_time?)
     }
 
+    /// Converts a timestamp on the clock of the process to the local clock.
     pub(super) fn to_local(&self, timestamp_ms: i64) -> Option<Instant> {
         let age = (self.time - timestamp_ms as f64 / 1e3).max(0.0);
         self.at.checked_sub(Duration::try_from_secs_f64(age).ok()?)
@@ -142,7 +145,9 @@ impl Scrape {
         match name {
             START_TIME if value.is_finite() => self.start_time = self.start_time.or(Some(value)),
             CPU => {
-                if !std::mem::replace(&mut self.has_cpu_seconds, true) {
+                if !self.has_cpu_seconds {
+                    self.has_cpu_seconds = true;
+                    // Discard the samples of `CPU_NANOSECONDS` that came first.
                     self.remove(Quantity::Cpu);
                 }
                 self.insert(Quantity::Cpu, sample, Value::Increase(value));
@@ -164,6 +169,7 @@ impl Scrape {
                 .filter(|(key, value)| sample.label(key) != value)
                 .peekable();
             if mismatches.peek().is_some() {
+                // For example, the selector has `code="500"`, and the sample differs only in `code="200"`.
                 let has_other_outcome = mismatches.all(|(key, value)| {
                     OUTCOME_LABELS.contains(&key.as_str())
                         && !value.is_empty()
@@ -189,7 +195,7 @@ impl Scrape {
             "_count" if is_counter(sample) => Value::Histogram(Buckets::default()),
             _ => return,
         };
-        // No selected series has the hash of an empty set of labels.
+        // The key must not collide with a selected series, whose key has the hash of its labels.
         let key = (quantity, 0);
         self.record_timestamp(key, sample);
         self.series.entry(key).or_insert(zero);
@@ -227,6 +233,7 @@ impl Scrape {
             _ => return,
         };
         if let Some(Value::Histogram(buckets)) = self.insert(quantity, sample, initial) {
+            // `_count` and the bucket `+Inf` have the same value, so only the first of the two is added.
             let has_count = matches!(buckets.bounds(), [.., (f64::INFINITY, _)]);
             match (suffix, sample.label("le")) {
                 ("_sum", _) => buckets.add_sum(value),
@@ -243,6 +250,8 @@ impl Scrape {
         self.invalid.remove(&quantity);
     }
 
+    /// Returns the value of the sample's series, which is `new` if the series is new. Returns `None` if the sample is invalid
+    /// or exceeds [`MAX_SAMPLES`].
     fn insert(
         &mut self,
         quantity: Quantity,
@@ -259,6 +268,7 @@ impl Scrape {
         if self.selected_samples > MAX_SAMPLES {
             return None;
         }
+        // All buckets of a histogram share one key, so the hash omits `le`.
         let bound_label = matches!(new, Value::Histogram(_)).then_some("le");
         let key = (quantity, sample.labels_hash(bound_label));
         self.record_timestamp(key, sample);

@@ -61,6 +61,7 @@ struct Usage {
     window: Option<f64>,
 }
 
+/// The last sample of one pod that was used, and its time on the local clock.
 #[derive(Default)]
 struct History {
     previous: Option<(Instant, Usage)>,
@@ -201,6 +202,8 @@ impl Scrape {
 }
 
 impl History {
+    /// Returns the pod's usage since its previous sample, or `None` if the scrape has no new, valid sample. `started` is the
+    /// start of the observation.
     fn advance(&mut self, pod: &Pod, scrape: &Scrape, started: Instant) -> Option<Reading> {
         let usage = *scrape.by_pod.get(&pod.name)?;
         // Such a sample is of an earlier pod with this name, or of a cgroup whose containers have not started.
@@ -213,7 +216,8 @@ impl History {
         }
         let (since, cpu_before) = match (self.previous, scrape.to_local(pod.start_time)) {
             (Some((since, previous)), _) => {
-                // The interval between two timestamps is exact unless the node's clock was adjusted.
+                // The interval between two timestamps is exact unless the node's clock was adjusted. So `at` follows from the
+                // previous time, but stays within the uncertainty of the estimate from `Date`.
                 let interval = Duration::try_from_secs_f64(usage.timestamp - previous.timestamp);
                 let exact = since.checked_add(interval.unwrap_or_default())?;
                 at = exact.clamp(at.checked_sub(DATE_RESOLUTION)?, at + DATE_RESOLUTION);
@@ -222,8 +226,9 @@ impl History {
                 }
                 (since, previous.cpu_seconds)
             }
-            // `startTime` is rounded down to a second.
+            // A pod that started during the observation counts from 0. `startTime` is rounded down to a second.
             (None, Some(start)) if start + DATE_RESOLUTION > started => (start, 0.0),
+            // The first sample of an older pod is only its baseline.
             (None, _) => (at, usage.cpu_seconds),
         };
         self.previous = Some((at, usage));

@@ -17,7 +17,7 @@ const WATCH_TIMEOUT: Duration = Duration::from_secs(300);
 pub(super) struct PodCache {
     cluster: Cluster,
     uri: String,
-    /// By name. A deleted pod has no UID, and stays until its last events have been returned.
+    /// By name. An empty UID marks a deleted pod, which stays until its last events have been returned.
     pods: Arc<Mutex<BTreeMap<String, Pod>>>,
     watch: JoinSet<()>,
 }
@@ -45,7 +45,8 @@ impl PodCache {
 
     /// Returns the pods with their events since the previous call. Sends a request only if no watch is open.
     pub(super) async fn list(&mut self) -> Result<Vec<Pod>, String> {
-        if self.watch.is_empty() || self.watch.try_join_next().is_some() {
+        let needs_watch = self.watch.is_empty() || self.watch.try_join_next().is_some();
+        if needs_watch {
             let started = self.list_and_watch().await;
             started.map_err(|error| format!("cannot list the pods: {error}"))?;
         }
@@ -66,9 +67,11 @@ impl PodCache {
         let body = self.cluster.get_path(&uri, MAX_BODY_BYTES).await?;
         let list: PodList<'_> = serde_json::from_slice(&body)?;
         let mut pods = self.pods.lock();
+        // Known pods that the list lacks were deleted while no watch was open.
         let mut deleted = pods.clone();
         for item in list.items.into_iter().flatten() {
-            deleted.remove(&upsert(&mut pods, &serde_json::from_str(item.get())?).name);
+            let listed = upsert(&mut pods, &serde_json::from_str(item.get())?);
+            deleted.remove(&listed.name);
         }
         deleted.values_mut().for_each(|pod| pod.uid.clear());
         pods.append(&mut deleted);

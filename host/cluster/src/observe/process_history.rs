@@ -2,9 +2,12 @@
 //!
 //! A new counter counts from 0. It counts from its first value, as a lower bound, if the previous scrape lacked the metrics of the
 //! process, or if it appears in the second scrape above `MAX_INITIAL_COUNT`.
+//!
+//! A *baseline* is the first scrape of a process that is older than the observation; its increases are 0. The *metrics of the
+//! process* are its start time, CPU time and memory. A `SeriesKey` is a quantity, such as the CPU time, and a hash of the labels.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
@@ -31,11 +34,13 @@ pub(super) struct ProcessHistory {
     /// The latest value of each series. A counter that is missing from a scrape may return with its old value.
     counters: BTreeMap<SeriesKey, Value>,
     clock: SampleClock,
+    /// Whether `previous` is a baseline.
     follows_baseline: bool,
     has_several_processes: bool,
 }
 
 impl ProcessHistory {
+    /// Returns the gauges, and the increases since the previous scrape, summed by quantity. Adds a restart to `events`.
     pub(super) fn add(
         &mut self,
         mut scrape: Scrape,
@@ -60,6 +65,7 @@ impl ProcessHistory {
             since = previous.at;
             match compare(previous, &scrape, observed_seconds) {
                 Process::Same => {
+                    // A counter that has disappeared or returned makes the sum of its quantity incomplete.
                     let has_changed = |key: &&_| {
                         previous.series.contains_key(*key) != scrape.series.contains_key(*key)
                     };
@@ -75,42 +81,12 @@ impl ProcessHistory {
         if self.has_several_processes {
             return Err(SEVERAL_PROCESSES.to_owned());
         }
-        let mut sums = BTreeMap::new();
-        for (key, value) in &scrape.series {
-            if self.lacks_baseline(&scrape, key, value) {
-                incomplete.insert(key.0);
-                self.counters.insert(*key, value.clone());
-            }
-            let before = self.counters.get(key).or(is_baseline.then_some(value));
-            let increase = increase(before, value);
-            // Without the metrics of the process, a reset is the only sign of a restart, which loses counts.
-            let was_reset = increase.is_none() && self.counters.contains_key(key);
-            if was_reset && scrape.start_time.or(scrape.cpu_seconds()).is_none() {
-                incomplete.insert(key.0);
-            }
-            let value = increase.unwrap_or_else(|| value.clone());
-            match (sums.get_mut(&key.0), value) {
-                (Some(Value::Gauge(sum)), Value::Gauge(value))
-                | (Some(Value::Increase(sum)), Value::Increase(value)) => *sum += value,
-                (Some(Value::Histogram(sum)), Value::Histogram(buckets)) => sum.add(&buckets),
-                // A metric with the exact name takes precedence over `NAME_count`.
-                (Some(_), Value::Histogram(_)) => {}
-                (_, value) => _ = sums.insert(key.0, value),
-            }
-        }
+        let sums = self.sum_by_quantity(&scrape, is_baseline, &mut incomplete);
         if self.counters.len() > MAX_SAMPLES {
             self.counters.clear();
         }
         let timestamps = self.clock.advance(&scrape);
-        // The increase of a series that lags behind the others counts once the quantity has a newer timestamp.
-        let new_series = scrape
-            .series
-            .iter()
-            .filter(|(key, _)| !self.clock.is_repeated(key.0));
-        self.counters
-            .extend(new_series.map(|(key, value)| (*key, value.clone())));
-        self.counters
-            .retain(|_, value| !matches!(value, Value::Gauge(_)));
+        self.store_counters(&scrape);
         let (latency, values) = (scrape.latency, sums.into_iter().collect());
         (self.previous, self.follows_baseline) = (Some(scrape), is_baseline);
         Ok(Reading {
@@ -121,6 +97,54 @@ impl ProcessHistory {
             timestamps,
             incomplete,
         })
+    }
+
+    /// Sums the gauges and the increases of each quantity. A counter without a baseline is stored first, so that its increase
+    /// is 0. Adds the quantities whose sum lacks counts to `incomplete`.
+    fn sum_by_quantity(
+        &mut self,
+        scrape: &Scrape,
+        is_baseline: bool,
+        incomplete: &mut BTreeSet<Quantity>,
+    ) -> BTreeMap<Quantity, Value> {
+        let mut sums = BTreeMap::new();
+        for (key, value) in &scrape.series {
+            let (quantity, _) = *key;
+            if self.lacks_baseline(scrape, key, value) {
+                incomplete.insert(quantity);
+                self.counters.insert(*key, value.clone());
+            }
+            let before = self.counters.get(key).or(is_baseline.then_some(value));
+            let increase = increase(before, value);
+            // Without the metrics of the process, a reset is the only sign of a restart, which loses counts.
+            let was_reset = increase.is_none() && self.counters.contains_key(key);
+            if was_reset && scrape.start_time.or(scrape.cpu_seconds()).is_none() {
+                incomplete.insert(quantity);
+            }
+            let value = increase.unwrap_or_else(|| value.clone());
+            match (sums.get_mut(&quantity), value) {
+                (Some(Value::Gauge(sum)), Value::Gauge(value))
+                | (Some(Value::Increase(sum)), Value::Increase(value)) => *sum += value,
+                (Some(Value::Histogram(sum)), Value::Histogram(buckets)) => sum.add(&buckets),
+                // A metric with the exact name takes precedence over `NAME_count`.
+                (Some(_), Value::Histogram(_)) => {}
+                (_, value) => _ = sums.insert(quantity, value),
+            }
+        }
+        sums
+    }
+
+    /// Stores the values from which the next increases are computed.
+    fn store_counters(&mut self, scrape: &Scrape) {
+        // The increase of a series that lags behind the others counts once the quantity has a newer timestamp.
+        let new_series = scrape
+            .series
+            .iter()
+            .filter(|(key, _)| !self.clock.is_repeated(key.0));
+        self.counters
+            .extend(new_series.map(|(key, value)| (*key, value.clone())));
+        self.counters
+            .retain(|_, value| !matches!(value, Value::Gauge(_)));
     }
 
     /// Many counters are exposed only from their first increase. Detects an older counter that the previous scrape lacked.
@@ -145,9 +169,12 @@ impl ProcessHistory {
 enum Process {
     Same,
     Restarted,
+    /// A different process that is not new, as behind a load balancer.
     Other,
 }
 
+/// Decides which process has produced `scrape`. A changed start time or a lower CPU time shows a different process. That
+/// process is a restart if it started during the observation, or if its CPU time fits into the time since `previous`.
 fn compare(previous: &Scrape, scrape: &Scrape, observed_seconds: f64) -> Process {
     let start_times = previous.start_time.zip(scrape.start_time);
     let is_new = match (

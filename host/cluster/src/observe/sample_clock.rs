@@ -1,5 +1,7 @@
 //! Follows the timestamps of samples across scrapes. The series of one metric may be refreshed at different times, as
 //! those of cAdvisor and `/federate` are.
+//!
+//! A *quantity* is the CPU time, the memory or a selected metric. A `SeriesKey` is a quantity and a hash of the labels.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -64,23 +66,25 @@ impl SampleClock {
             _ => scrape.to_local(newest_ms)?,
         };
         self.newest.insert(quantity, (newest_ms, newest));
-        let (mut rate, mut periods) = (0.0, BTreeSet::new());
+        // `refreshes` has the distinct pairs of timestamp and interval among the quantity's counters.
+        let (mut rate, mut refreshes) = (0.0, BTreeSet::new());
         for (key, value) in scrape.series_of(quantity) {
             if let Some(value) = value.as_increase() {
                 let sample =
                     CounterSample::new(timestamp_ms(key), value, previous.counters.get(key));
                 rate += sample.rate_at(newest_ms);
-                periods.insert((sample.timestamp_ms, sample.interval_ms));
+                refreshes.insert((sample.timestamp_ms, sample.interval_ms));
                 self.counters.insert(*key, sample);
             }
         }
-        let is_cached = periods
+        // The sum of the rates is needed only if the series are refreshed rarely (`is_cached`) or at different times.
+        let is_cached = refreshes
             .iter()
             .any(|(_, interval_ms)| *interval_ms >= MIN_RATE_INTERVAL_MS);
         Some(SampleTimes {
             newest,
             oldest: scrape.to_local(oldest_ms).unwrap_or(newest),
-            rate: (is_cached || periods.len() > 1).then_some(rate),
+            rate: (is_cached || refreshes.len() > 1).then_some(rate),
         })
     }
 }

@@ -1,6 +1,10 @@
 //! Scrapes the instances behind one address. A load balancer chooses the instance for each connection or request, so the request
 //! is repeated on new connections until every expected instance has responded. All connections stay open until then, so that
 //! a balancer that counts connections selects each instance eventually.
+//!
+//! An *attempt* is one such connection. It may start with a *probe*: a small request that returns only the start time of the
+//! process, which identifies the instance. If that instance already has a sample, the attempt skips `/metrics`. A *search* makes
+//! further attempts to find instances that are not expected. To *hedge* is to start another attempt while one is slow.
 
 use std::{sync::Arc, time::Duration};
 
@@ -100,6 +104,7 @@ impl AddressScrape {
             if self.is_futile() || (missing == 0 && !find_unknown && !self.samples.is_empty()) {
                 return;
             }
+            // With a concurrency of 0, the loop only awaits the pending attempts.
             concurrency = if is_stalled && self.may_hedge(client.can_probe()) {
                 missing.max(pending.len() + 1)
             } else if find_unknown || self.is_load_balanced() {
@@ -112,6 +117,7 @@ impl AddressScrape {
 
     /// Returns the start times for which a probe can save a scrape. Without any, an attempt does not probe.
     fn processes_to_skip(&self, client: &MetricsClient) -> Vec<f64> {
+        // If consecutive requests may reach different processes, a probe does not predict which process a scrape would reach.
         if !client.is_sticky() && self.missing_count() > 0 {
             return Vec::new();
         }
@@ -132,6 +138,7 @@ impl AddressScrape {
         }
     }
 
+    /// Records the result of an attempt, and ends the search after too many fruitless attempts. Returns the connection to hold.
     fn record(
         &mut self,
         result: Result<Attempt, ScrapeError>,

@@ -29,10 +29,12 @@ pub(super) struct Instance {
     last_counters: Arc<Counters>,
     /// The addresses at which the instance has responded.
     addresses: Vec<String>,
+    /// See [`MAX_MISSES`].
     misses: u32,
 }
 
 impl Instance {
+    /// Returns the start time and the last counters of the current process.
     pub(super) fn process(&self) -> (f64, &Counters) {
         (self.start_time, &self.last_counters)
     }
@@ -83,7 +85,8 @@ impl InstanceRegistry {
         }
         let mut samples: Vec<&InstanceSample> =
             results.iter().flat_map(|result| &result.samples).collect();
-        // Nothing shows which process has replaced which. A rolling restart usually keeps the order of the previous one.
+        // Nothing shows which process has replaced which. A rolling restart usually keeps the order of the previous one, so the
+        // oldest new process is matched with the oldest predecessor. Positive floats sort like their bits.
         samples.sort_by_key(|sample| sample.start_time.map(f64::to_bits));
         for sample in &samples {
             self.update_instance(sample, &samples);
@@ -109,6 +112,7 @@ impl InstanceRegistry {
                 }
             }
         }
+        // Failures are determined last, because another address may have reached an expected instance.
         for (endpoint, expected, error, has_samples) in outcomes {
             let mut missing: Vec<String> =
                 expected.into_iter().map(|instance| instance.name).collect();
@@ -169,6 +173,7 @@ impl InstanceRegistry {
             .iter_mut()
             .filter(|instance| instance.produced(sample) || is_predecessor(instance))
             .min_by_key(|instance| {
+                // Prefer the same process, then the predecessor with the fewest misses, then the oldest.
                 (
                     !instance.produced(sample),
                     instance.misses,

@@ -19,6 +19,10 @@ use nix::sys::socket::{SockaddrIn, SockaddrIn6, SockaddrStorage, getsockname};
 const TICKS_PER_SECOND: f64 = 100.0;
 /// A process start time is accurate to one tick, but the boot time is rounded to a second.
 const START_SLACK_SECONDS: f64 = 1.5;
+/// Indices into the fields of `/proc/PID/stat` that follow the name.
+const UTIME_FIELD: usize = 11;
+const STIME_FIELD: usize = 12;
+const STARTTIME_FIELD: usize = 19;
 
 /// CPU statistics of a process, summed over its threads. Times are in seconds.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -63,6 +67,7 @@ impl CpuTimes {
     }
 
     pub(super) fn add(&mut self, other: &Self) {
+        // An empty sum has no `is_direct` of its own yet.
         if *self == Self::default() {
             self.is_direct = other.is_direct;
         }
@@ -135,6 +140,7 @@ fn cpu_cgroups(pid: u32) -> Vec<PathBuf> {
 /// `groups` is the text of `/proc/PID/cgroup`, and `process_root` the root directory of that process.
 fn find_cpu_cgroup(groups: &str, process_root: &Path) -> Option<PathBuf> {
     groups.lines().find_map(|line| {
+        // A line is `ID:CONTROLLERS:PATH`. With cgroup v2, CONTROLLERS is empty.
         let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
         let mount_point = match controllers {
             "" => "sys/fs/cgroup",
@@ -186,14 +192,15 @@ impl Process {
         Some(Self {
             id: id.parse().ok()?,
             name: name.to_owned(),
-            cpu_seconds: seconds(11)? + seconds(12)?,
-            start_seconds: seconds(19)?,
+            cpu_seconds: seconds(UTIME_FIELD)? + seconds(STIME_FIELD)?,
+            start_seconds: seconds(STARTTIME_FIELD)?,
         })
     }
 
     /// Returns whether the process started at `start_time`. Both arguments are Unix timestamps in seconds.
     fn started_at(&self, start_time: f64, boot_time: f64) -> bool {
         let offset = start_time - boot_time - self.start_seconds;
+        // The boot time can be off only by whole seconds, so the fractions of a second must agree to about one tick.
         offset.abs() < START_SLACK_SECONDS
             && (offset - offset.round()).abs() < 1.5 / TICKS_PER_SECOND
     }

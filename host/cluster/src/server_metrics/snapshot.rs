@@ -65,6 +65,7 @@ const COLLECTED_METRICS: [&str; 48] = [
 ];
 
 /// kube-aggregator refreshes the OpenAPI documents of its three local delegates every second, and does not catch up after a pause.
+/// The additions to this work queue therefore count the time for which the process was running.
 const HEARTBEAT_QUEUE: &str = "open_api_v3_aggregation_controller";
 const HEARTBEATS_PER_SECOND: f64 = 3.0;
 
@@ -150,8 +151,9 @@ impl InstanceSample {
         }
     }
 
-    /// Replaces a start time that has shifted with the original, given the start time and the last counters of each known
-    /// process. A replica that started a second later stays distinct, because it does not continue all of the counters.
+    /// A clock adjustment can shift the reported start time of a process by a second. This restores the original start time,
+    /// given the start time and the last counters of each known process. A replica that started a second later stays distinct,
+    /// because it does not continue all of the counters.
     pub(super) fn restore_start_time<'a>(
         &mut self,
         known: impl Iterator<Item = (f64, &'a Counters)>,
@@ -160,6 +162,7 @@ impl InstanceSample {
             return;
         };
         let continues = |counters| self.counters.checked_since(counters).is_some();
+        // An exact match takes precedence over a shifted one.
         let original = known
             .filter(|(start, counters)| {
                 *start == reported || is_same_start_time(*start, reported) && continues(*counters)

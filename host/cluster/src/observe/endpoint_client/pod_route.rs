@@ -44,7 +44,8 @@ impl EndpointClient {
                 response.map_err(|failure| self.with_proxy_hint(replica, failure))
             }
         };
-        let needs_fallback = match &response {
+        let should_skip_pods = match &response {
+            // The address as the user wrote it works, so the pods need not be listed again.
             Ok(_) => replica.pod.is_none(),
             // The user may have the permission for `services/proxy` only.
             Err(failure) => {
@@ -54,7 +55,7 @@ impl EndpointClient {
                     && self.route(replica) != Some(Route::PortForward)
             }
         };
-        self.skips_pods.fetch_or(needs_fallback, Relaxed);
+        self.skips_pods.fetch_or(should_skip_pods, Relaxed);
         response
     }
 
@@ -73,6 +74,8 @@ impl EndpointClient {
         }
     }
 
+    /// Tries the proxy first. If the proxy is slow, denied or returns a server error, also tries a port forward. Records the
+    /// route that works.
     async fn find_route(
         &self,
         replica: &Replica,
