@@ -163,6 +163,8 @@ impl Inspector {
         affected
     }
 
+    /// Finds the named objects that exist. Uses `cluster_wide` if there is one. Otherwise GETs and a list are each the
+    /// fallback for the other, because the user may have only one of the two permissions.
     async fn match_by_name(
         &self,
         resource: &Resource,
@@ -172,9 +174,11 @@ impl Inspector {
     ) -> Vec<Match> {
         let names = targets.names.keys().map(String::as_str);
         // The server rejects a request whose scope does not match that of its resource.
-        if targets.names.is_empty() || resource.namespaced == namespace.is_empty() {
+        let has_wrong_scope = resource.namespaced == namespace.is_empty();
+        if targets.names.is_empty() || has_wrong_scope {
             return Vec::new();
         }
+        // The objects cannot be read, so all of them are assumed to exist.
         let Some(resource) = &resource.to_readable() else {
             let to_match = |name: &str| (namespace.into(), name.into(), Evidence::Addressed);
             return names.map(to_match).collect();
@@ -260,6 +264,7 @@ impl Inspector {
     }
 }
 
+/// Returns the listed objects that `targets` names. If the names are only a sample, `web-7` also matches the sampled `web-3`.
 fn match_in_listing(listing: &Listing, namespace: &str, targets: &TargetObjects) -> Vec<Match> {
     let sampled = targets.names.keys().filter(|_| targets.is_partial);
     let stems: BTreeSet<&str> = sampled.filter_map(|name| stem(name)).collect();

@@ -43,7 +43,8 @@ impl Inspector {
         {
             let name = resource.to_string();
             let scopes = if definitions.contains(&*name) {
-                vec![""]
+                let all_namespaces = "";
+                vec![all_namespaces]
             } else if resource.namespaced
                 && resource.supports("delete")
                 && resource.plural != "events"
@@ -62,6 +63,7 @@ impl Inspector {
                     .extend(objects.map(|metadata| (to_dependent(&name, &metadata), metadata)));
             }
         }
+        // Each pass follows the owner references one level further, as from a Deployment to its ReplicaSets and then their pods.
         let (mut dependents, mut deleted_uids) = (Vec::new(), HashSet::new());
         loop {
             let is_deleted = |(object, metadata): &mut (AffectedObject, Value)| {

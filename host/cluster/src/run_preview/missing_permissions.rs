@@ -73,6 +73,7 @@ impl Inspector {
             if targets.is_impersonated {
                 continue;
             }
+            // The kind is spelt either as in paths (`pods`) or as in manifests (`Pod`).
             let is_plural = !intent.kind.contains(char::is_uppercase);
             let (plural, is_namespaced) = if is_plural {
                 (intent.kind.clone(), true)
@@ -101,6 +102,8 @@ impl Inspector {
         Ok(required)
     }
 
+    /// Returns whether the user has the permission in the whole namespace, or for each of the names. The caller has already
+    /// checked the empty namespace, which stands for the whole cluster.
     async fn is_allowed_in(
         &self,
         permission: &Permission,
@@ -121,6 +124,7 @@ impl Inspector {
         Ok(true)
     }
 
+    /// An empty `namespace` stands for the whole cluster, and an empty `name` for all objects.
     async fn is_allowed(
         &self,
         permission: &Permission,

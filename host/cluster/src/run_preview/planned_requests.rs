@@ -104,6 +104,7 @@ impl Intents {
             let equality = requirement.split_once('=');
             equality.is_some_and(|(key, value)| !key.ends_with('!') && is_new(value))
         };
+        // The removal lowers `items`, which would hide that requests were dropped at the limit.
         self.has_failed |= self.items >= MAX_ITEMS;
         self.groups.retain(|intent, _| !is_new(&intent.namespace));
         self.workloads.0.retain(|(namespace, _)| !is_new(namespace));
@@ -245,13 +246,13 @@ impl Intents {
 
     /// Adds a request that addresses no particular object. `kind` is spelt as in manifests or as in paths.
     pub fn add_access(&mut self, verb: Verb, api_version: &str, kind: &str, namespace: &str) {
-        self.add(Intent::new(verb, api_version, kind, namespace), "", 1);
+        self.add_unnamed(Intent::new(verb, api_version, kind, namespace));
     }
 
     /// Adds a request for which only the required permission is known.
     pub fn add_permission(&mut self, request: &Request<'_>) {
         // Permissions do not depend on the version.
-        self.add(Intent::from_request(request, "v1"), "", 1);
+        self.add_unnamed(Intent::from_request(request, "v1"));
     }
 
     /// Adds the permissions for objects that the host manages itself. The list must include those for their deletion.
@@ -309,14 +310,10 @@ impl Intents {
                 &[Verb::List, Verb::Delete]
             };
             for &verb in verbs {
-                self.add(
-                    Intent {
-                        verb,
-                        ..creation.clone()
-                    },
-                    "",
-                    1,
-                );
+                self.add_unnamed(Intent {
+                    verb,
+                    ..creation.clone()
+                });
             }
         }
     }
@@ -349,8 +346,8 @@ impl Intents {
                 // Shortens the grace period of the pods in a terminating namespace.
                 optional.add_access(Verb::DeleteCollection, "v1", "Pod", "");
             } else if deletes_namespaces || self.groups.contains_key(&with_verb(Verb::Delete)) {
-                optional.add(with_verb(Verb::List), "", 1);
-                optional.add(with_verb(Verb::DeleteCollection), "", 1);
+                optional.add_unnamed(with_verb(Verb::List));
+                optional.add_unnamed(with_verb(Verb::DeleteCollection));
             }
         }
         optional
@@ -381,6 +378,7 @@ impl Intents {
 
     pub fn merge(&mut self, other: &Self) {
         for (intent, targets) in &other.groups {
+            // Both flags are combined with `&=`, so a new group starts with true.
             let merged = self.entry(intent.clone(), |new| {
                 new.is_impersonated = true;
                 new.is_dry_run = true;
@@ -471,9 +469,16 @@ impl Intents {
         self.groups.get_mut(&intent)
     }
 
+    /// Adds a request that names no object.
+    fn add_unnamed(&mut self, intent: Intent) {
+        self.add(intent, "", 1);
+    }
+
+    /// Adds `count` requests for the object `name`. An empty name adds only the group.
     fn add(&mut self, intent: Intent, name: &str, count: u64) {
         let max_names = match (intent.effect(), intent.verb) {
             _ if self.items >= MAX_ITEMS => 0,
+            // Every object that the run may modify or delete must be checked.
             (Some(_), _) => usize::MAX,
             (None, Verb::Create) => 0,
             (None, _) => MAX_READ_NAMES,

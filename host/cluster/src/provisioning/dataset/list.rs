@@ -29,6 +29,7 @@ struct SetStats {
     indices: HashSet<u64>,
     /// The index of the first object in the second group.
     second_group: Option<u64>,
+    /// The index and the name of the object with the lowest index.
     first: Option<(u64, String)>,
 }
 
@@ -50,6 +51,7 @@ pub async fn list(
         }
         let stats = sets.entry(set.to_owned()).or_default();
         stats.indices.insert(index);
+        // `ownerID` is the index of the first object in this object's group, so its lowest positive value is the group size.
         let owner = metadata["labels"]["ownerID"].as_str();
         if let Some(start) = owner
             .and_then(|text| text.parse().ok())
