@@ -146,6 +146,7 @@ impl BulkRecording {
     /// Removes and returns the measurements so far. Requests in flight are not counted.
     pub fn take_outcome(&self) -> BulkOutcome {
         let mut recorder = std::mem::take(&mut *self.shared.recorder.lock());
+        // A halt without an error comes from `end_signal`. The discarded actions do not count as dropped.
         if recorder.error.is_none() && self.shared.halt.is_stopped() {
             recorder.actions = recorder.started_actions;
         }
@@ -207,6 +208,7 @@ impl Shared {
         timer: &Timer,
         slots: &Arc<Semaphore>,
     ) -> Option<(OwnedSemaphorePermit, bool)> {
+        // An action is starved if it is already overdue when the dispatcher receives it.
         let mut is_starved = false;
         if let Some(scheduled) = scheduled {
             is_starved = Instant::now() > scheduled + LATE_AFTER;
@@ -230,6 +232,7 @@ impl Shared {
         let is_late = waited && scheduled.is_some_and(|at| Instant::now() > at + LATE_AFTER);
         let mut recorder = self.recorder.lock();
         recorder.record_action_start();
+        // Waiting for earlier actions is the server's fault, so it does not count as the generator's lag.
         let lag = scheduled.map_or(Duration::ZERO, |at| at.elapsed());
         let wait = self
             .session
@@ -419,7 +422,7 @@ async fn dispatch(
         let Some((slot, is_late)) = shared.wait_to_start(scheduled, &timer, &slots).await else {
             break;
         };
-        let action_future = run_action(Arc::clone(&shared), (index, action), scheduled, is_late);
+        let action_future = run_action(Arc::clone(&shared), index, action, scheduled, is_late);
         let unfinished = Arc::clone(&shared.unfinished);
         running.spawn(async move {
             action_future.await;
@@ -445,7 +448,8 @@ async fn dispatch(
 
 async fn run_action(
     shared: Arc<Shared>,
-    (index, action): (u64, Action),
+    index: u64,
+    action: Action,
     scheduled: Option<Instant>,
     is_late: bool,
 ) {
@@ -464,6 +468,7 @@ async fn run_action(
             response = response.and(Err(ApiFailure::interrupted()));
             break;
         }
+        // The series of the request, once an attempt has been counted as sent.
         let mut started = None;
         let on_send = |series: &str| {
             if let Some(recent) = &shared.recorder.lock().recent {

@@ -16,6 +16,9 @@
 //!
 //! The [order] depends on what the lists return, so it is the same after a SIGKILL. An unreachable server is retried until
 //! the deadline.
+//!
+//! The *ledger* records where the run may have objects, and the *targets* are the kinds to list there. The *inventory* has the
+//! listed objects. A *wave* is a stage of the deletion, and a *batch* has the objects of one kind in one wave.
 
 mod adoption;
 mod batch;

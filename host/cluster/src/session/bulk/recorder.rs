@@ -62,6 +62,7 @@ impl RecentRequests {
 
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
+    /// A second record, which an observer empties periodically.
     pub(super) recent: Option<RecentRequests>,
     /// `None` unless the owner of the bulk reads them.
     pub(super) events: Option<Vec<ActionEvent>>,
@@ -71,6 +72,7 @@ pub(super) struct Recorder {
     series: BTreeMap<String, Series>,
     messages: BTreeMap<String, Vec<String>>,
     already_existing: u64,
+    /// The number of failures with [`Code::Conflict`]. Their messages come first in their class.
     conflicts: usize,
     credential_waits: Waits,
     pub(super) actions: u64,
@@ -80,6 +82,7 @@ pub(super) struct Recorder {
     /// True once no further action can start.
     pub(super) is_closed: bool,
     pub(super) late: u64,
+    /// Actions that were already overdue when the dispatcher received them, and that are not counted in `late`.
     pub(super) starved: u64,
     pub(super) generator_lag: Duration,
     pub(super) pacing: Pacing,

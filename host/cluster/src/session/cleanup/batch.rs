@@ -8,6 +8,10 @@
 //! - An object that cannot be listed or deleted, or that is recreated, goes with the run's CRD or namespace. Its finalizer counts
 //!   as that of the CRD or namespace, which moves up to the set-up's wave, or to the support wave if it holds support objects.
 //! - If the run has no finalizer at all, a load's objects in the run's CRDs and namespaces go with these.
+//!
+//! A [`Wave`] is a stage of the deletion. A *support object* is one that a controller may consist of, such as a Deployment or a
+//! Secret; finalizers may need it, so it is deleted late. A *container* is a CRD or a namespace, whose deletion deletes its
+//! objects. An object *goes with* another if the cleanup leaves it to the deletion of that other object.
 
 use std::{
     cmp::Reverse,
@@ -55,6 +59,7 @@ pub(super) struct Batcher {
 /// The relations between the listed objects.
 struct Relations<'a> {
     uids: HashSet<&'a str>,
+    /// The UIDs of the owners of objects with finalizers.
     finalizer_owners: HashSet<String>,
     /// The CRDs and namespaces with objects that the cleanup cannot delete itself.
     with_undeletable_contents: Containers,
@@ -109,6 +114,7 @@ impl Batcher {
         batches
     }
 
+    /// Updates the end of the set-up, and the namespaces that hold support objects.
     fn remember(&mut self, inventory: &Inventory, relations: &Relations<'_>) {
         // Controllers copy the label to the dependents of the set-up, also during the measurement.
         let setup = inventory
@@ -166,7 +172,8 @@ impl Batcher {
         }
     }
 
-    /// An update may have removed the label, and a controller may have created objects during the set-up.
+    /// Compares the creation order instead of reading the set-up label: an update may have removed the label, and a controller
+    /// may have created objects during the set-up.
     fn is_from_setup(&self, object: &ListedObject) -> bool {
         Some(object.creation_order()) <= self.end_of_setup
     }

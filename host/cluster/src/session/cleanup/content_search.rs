@@ -1,5 +1,8 @@
 //! Finds the objects that are deleted with the run's namespaces, CRDs and custom resources, as far as they matter for the
 //! order. Loads and controllers create them without a record.
+//!
+//! The run's namespaces and CRDs are its *containers*, and the objects in them are their *contents*. A *support object* is one
+//! that a controller may consist of, such as a Deployment. Finalizers may need it, so the cleanup deletes it last.
 
 use std::{
     cmp::Reverse,
@@ -60,6 +63,7 @@ impl ContentFilter {
         let is_contained = self.contains(resource, object);
         let starts_finalizers =
             object.has_finalizer || self.finalizer_owner_uids.contains(&object.uid);
+        // `is_selectable` means that the object has the run label.
         let may_be_from_load = object.owner_uids.is_empty()
             && (object.is_selectable || is_extension_group(&resource.group));
         (starts_finalizers && (is_contained || object.is_owned_only_by(&self.run_uids)))
@@ -78,6 +82,7 @@ impl ContentFilter {
         namespaces
     }
 
+    /// Adds the listed contents and their dependents to the run's UIDs, and records their finalizers.
     fn add_ownership(&mut self, kinds: &[(Resource, Contents)]) {
         let mut objects = Vec::new();
         for (resource, contents) in kinds {
@@ -123,7 +128,8 @@ impl Cleaner {
             Arc::make_mut(&mut self.contents).shared_namespaces = shared;
         }
         let Some(kinds) = self.list_all_contents(has_support, deadline).await else {
-            return inventory.unsearched.clone_from(&inventory.containers);
+            inventory.unsearched.clone_from(&inventory.containers);
+            return;
         };
         Arc::make_mut(&mut self.contents).add_ownership(&kinds);
         inventory.unsearched = Containers::default();
@@ -147,7 +153,8 @@ impl Cleaner {
         }
     }
 
-    /// Another run does not label the objects in its own namespaces. After a failure, any namespace may be of another run.
+    /// Returns the namespaces that belong to no run. Other runs do not label the objects in their own namespaces, so only the
+    /// namespace shows whose they are. After a failure the result is empty, because any namespace may be of another run.
     async fn list_shared_namespaces(&self, deadline: Instant) -> BTreeSet<String> {
         let namespaces = Resource {
             version: "v1".to_owned(),

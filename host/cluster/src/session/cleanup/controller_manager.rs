@@ -74,6 +74,7 @@ impl ControllerManager {
 
     async fn update(&mut self, cleaner: &Cleaner, inventory: &Inventory) {
         let namespaces = inventory.kinds.get(NAMESPACES);
+        // Only the namespace controller sets the conditions of a namespace, or completes its deletion.
         let has_conditions =
             (inventory.objects()).any(|(_, object)| object.namespace_state.has_conditions);
         let now = Instant::now();
@@ -143,6 +144,7 @@ async fn remove_namespaces(cleaner: &Cleaner, inventory: &mut Inventory) -> bool
         return false;
     };
     served.resources.retain(|resource| resource.namespaced);
+    // An API that is down may still have objects in the namespace.
     let can_finalize = served.unavailable.is_empty();
     let mut is_finished = true;
     for namespace in terminating {
@@ -172,6 +174,7 @@ enum Removal {
     Done,
     /// The namespace waits for a finalizer of its own.
     Blocked,
+    /// The namespace remains, or the user may not get it. The cleanup stops waiting for it.
     Impossible,
 }
 

@@ -1,4 +1,7 @@
 //! The cleanup loop: deletes and lists objects, until none are left or the deadline passes.
+//!
+//! The *inventory* has the listed objects by kind, and a *gap* is a list request that failed. A *container* is a CRD or a
+//! namespace of the run. A *support object* is one that a controller may consist of, so it is deleted late.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -138,16 +141,18 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         let mut targets = self
             .inventory
             .targets(|kind| !kind.target.scopes.is_empty());
-        let count = targets.len();
+        let initial_count = targets.len();
         loop {
             self.update_kinds(targets).await;
             targets = self.inventory.targets(Kind::has_temporary_gap);
-            if targets.len() < count {
+            // If some kinds have no temporary failure, the server is reachable.
+            if targets.len() < initial_count {
                 retry_deadline = retry_deadline
                     .min(self.half_of_remaining_time())
                     .min(Instant::now() + STALL_TIMEOUT);
             }
             let delay = backoff.next_delay();
+            // Twice the delay leaves time for the requests after the sleep.
             if targets.is_empty() || Instant::now() + 2 * delay >= retry_deadline {
                 break;
             }
@@ -163,6 +168,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         }
         self.inventory.establish_ownership(&self.cleaner.objects);
         let ledger = &self.cleaner.objects.ledger;
+        // An object without `creation_ns` was not created by the set-up or a benchmark.
         let of_loads = self.inventory.objects().filter(|(kind, object)| {
             object.creation_ns.is_none()
                 && ledger.is_used_by_loads(&kind.target.resource, &object.namespace)
@@ -184,8 +190,9 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
         let mut backoff = BACKOFF;
         // Controllers create objects late, so all kinds are listed again before the first support object goes.
         let (mut is_search_current, mut has_deleted_support) = (true, false);
-        // The server may still have been creating an object during the first list.
-        let mut is_verified = false;
+        // Before the loop ends, the kinds are listed once more: the server may still have been creating an object during the
+        // first list.
+        let mut has_final_list = false;
         while Instant::now() < self.cleaner.deadline {
             match order.next_step(&self.inventory, Instant::now()) {
                 Step::Delete(batch, _)
@@ -229,7 +236,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                     self.poll().await;
                     is_search_current = false;
                 }
-                Step::End if is_verified => return,
+                Step::End if has_final_list => return,
                 Step::End => {
                     let containers = self.inventory.containers.clone();
                     self.list(|kind| {
@@ -239,7 +246,7 @@ impl<P: FnMut(&CleanupProgress)> Sweep<P> {
                             || !kind.listing.foreign.is_empty()
                     })
                     .await;
-                    is_verified = true;
+                    has_final_list = true;
                 }
             }
         }
