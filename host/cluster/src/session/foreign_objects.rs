@@ -34,8 +34,9 @@ const MAX_OWNER_CHAIN: usize = 6;
 #[derive(Debug, Default)]
 pub(super) struct ForeignObjectGuard {
     hasher: RandomState,
-    /// The objects that the session has created outside the run's namespaces. Changing them needs no extra request.
+    /// Hashes of the objects that the session has created outside the run's namespaces. Changing them needs no extra request.
     created: Mutex<HashSet<u64>>,
+    /// Finds the objects without a controller that a new workload would adopt.
     orphans: tokio::sync::Mutex<Orphans>,
     has_denied: AtomicBool,
 }
@@ -78,13 +79,14 @@ impl Session {
         }
     }
 
+    /// Denies an operation on a foreign object. A deletion also removes the object from the guard's record.
     pub(super) async fn check_may_change(
         &self,
         operation: &Operation,
         resource: &Resource,
         (namespace, name): (&str, &str),
     ) -> Result<(), ApiFailure> {
-        let is_harmless = matches!(
+        let leaves_objects_unchanged = matches!(
             (operation.op_type, &*operation.subresource),
             (OperationType::Get, _) | (OperationType::Create, "" | "token")
         );
@@ -94,11 +96,11 @@ impl Session {
         if self.owns_namespace(namespace) {
             return Ok(());
         }
-        // The set-up has checked its own workloads.
+        // The session of the set-up checks no grants, and the set-up has already checked its own workloads.
         if self.checks_grants && may_adopt(&resource.group, &resource.kind) {
             self.check_adopts_nothing(guard, operation).await?;
         }
-        if is_harmless {
+        if leaves_objects_unchanged {
             return Ok(());
         }
         let object = format!("{resource} {}", full_name(namespace, name));

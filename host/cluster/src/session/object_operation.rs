@@ -160,7 +160,7 @@ struct StoredMetadata<'a> {
 /// The object in the response to a successful request.
 #[derive(Clone, Debug, Default)]
 pub struct WrittenObject {
-    /// As a tracker has it. Empty if the response has no object.
+    /// Derived from the name if the object has no UID, as in a tracker. Empty if the response has no object.
     pub uid: String,
     pub generation: u64,
 }
@@ -213,6 +213,16 @@ impl PreparedOperation {
     }
 }
 
+fn max_conflict_retries(operation: &Operation, prepared: &PreparedOperation) -> u32 {
+    if matches!(&*operation.subresource, "addvolume" | "removevolume") {
+        MAX_VOLUME_CONFLICT_RETRIES
+    } else if prepared.is_pinned {
+        MAX_CONFLICT_RETRIES
+    } else {
+        0
+    }
+}
+
 impl Session {
     /// Performs an operation. Fails only if no request could be sent, for example because of a malformed manifest, an
     /// unknown kind or a missing grant. Such a failure does not appear in any report.
@@ -227,7 +237,6 @@ impl Session {
     ) -> Result<OperationOutcome, ApiFailure> {
         let stop = self.stop();
         let mut conflict_retries = 0;
-        let is_volume_change = matches!(&*operation.subresource, "addvolume" | "removevolume");
         loop {
             if stop.is_stopped() {
                 return Err(ApiFailure::interrupted());
@@ -248,11 +257,7 @@ impl Session {
                 on_retry(prepared.request.series(), failure);
             };
             let outcome = self.execute(&prepared, count_retry).await;
-            let max_retries = match (is_volume_change, prepared.is_pinned) {
-                (true, _) => MAX_VOLUME_CONFLICT_RETRIES,
-                (_, true) => MAX_CONFLICT_RETRIES,
-                _ => 0,
-            };
+            let max_retries = max_conflict_retries(operation, &prepared);
             match &outcome.result {
                 Err(failure)
                     if failure.code == Code::Conflict && conflict_retries < max_retries =>
@@ -265,14 +270,16 @@ impl Session {
         }
     }
 
+    /// Sends a prepared operation, and records its effects for the cleanup and the timings. An unmanaged session, which sends
+    /// the host's own requests, records no objects.
     async fn execute(
         &self,
         prepared: &PreparedOperation,
         on_retry: impl Fn(&ApiFailure),
     ) -> OperationOutcome {
         let stop = self.stop();
-        let is_recorded = prepared.may_create && !self.is_unmanaged;
-        if is_recorded {
+        let records_creation = prepared.may_create && !self.is_unmanaged;
+        if records_creation {
             // Record the object before sending, so that the cleanup searches for it even if the run ends during the
             // request.
             self.record_creation(&prepared.resource, &prepared.namespace, &prepared.name);
@@ -312,30 +319,12 @@ impl Session {
             };
             // In this order, an apply that creates the object does not also count as its update.
             self.record_write(prepared, body, timing);
-            if is_recorded {
+            if records_creation {
                 self.record_created(prepared, body, timing);
             }
         }
-        if is_recorded {
-            self.record_admission(
-                &prepared.resource,
-                (&prepared.namespace, &prepared.name),
-                prepared.request.body(),
-                result.as_ref().err(),
-            );
-            let (resource, namespace) = (&prepared.resource, &prepared.namespace);
-            let creations = match &result {
-                Ok(_) => Creations::Accepted,
-                Err(_) if is_outcome_known => Creations::Rejected,
-                Err(_) => Creations::Possible,
-            };
-            let ledger = self.gate.ledger();
-            ledger.update(|ledger| ledger.record(Writer::Session, resource, namespace, creations));
-            if is_outcome_known {
-                self.objects
-                    .lock()
-                    .finish_creation(resource, namespace, &prepared.name);
-            }
+        if records_creation {
+            self.record_creation_result(prepared, result.as_ref().err(), is_outcome_known);
         }
         if result.is_ok()
             && prepared.op_type == OperationType::Delete
@@ -353,6 +342,35 @@ impl Session {
         }
     }
 
+    /// Records the result of a request that may create an object. Without a known outcome, the creation stays pending.
+    fn record_creation_result(
+        &self,
+        prepared: &PreparedOperation,
+        failure: Option<&ApiFailure>,
+        is_outcome_known: bool,
+    ) {
+        self.record_admission(
+            &prepared.resource,
+            (&prepared.namespace, &prepared.name),
+            prepared.request.body(),
+            failure,
+        );
+        let (resource, namespace) = (&prepared.resource, &prepared.namespace);
+        let creations = match failure {
+            None => Creations::Accepted,
+            Some(_) if is_outcome_known => Creations::Rejected,
+            Some(_) => Creations::Possible,
+        };
+        let ledger = self.gate.ledger();
+        ledger.update(|ledger| ledger.record(Writer::Session, resource, namespace, creations));
+        if is_outcome_known {
+            self.objects
+                .lock()
+                .finish_creation(resource, namespace, &prepared.name);
+        }
+    }
+
+    /// Sends the request with retries. A failure counts as a success if the object is already in the requested state.
     async fn send(
         &self,
         prepared: &PreparedOperation,
@@ -361,7 +379,7 @@ impl Session {
         has_dropped_field: &AtomicBool,
     ) -> RetryOutcome<Bytes> {
         let series = prepared.request.series();
-        // Of a run's requests, only those of the set-up need no grants.
+        // Of a run's requests, only those of the set-up need no grants. Requests for namespaces count as set-up too.
         let is_setup =
             !self.is_unmanaged && (!self.checks_grants || prepared.resource.is("", "namespaces"));
         let policy =

@@ -85,6 +85,24 @@ impl Session {
         &self,
         namespace: &mut Value,
     ) -> Result<(), ApiFailure> {
+        self.check_labels_allowed(namespace)?;
+        if self.keeps_requested_level(enforced_level(namespace)) {
+            return Ok(());
+        }
+        let strict_default = self.has_strict_default().await;
+        // The run label has already been added, so the labels map exists.
+        if let Some(labels) = namespace["metadata"]["labels"].as_object_mut() {
+            if strict_default {
+                labels.remove(ENFORCE_LABEL);
+            } else {
+                labels.insert(ENFORCE_LABEL.to_owned(), "baseline".into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Denies the labels of a new namespace that need a grant which the run lacks, or that `--pod-security-baseline` forbids.
+    fn check_labels_allowed(&self, namespace: &Value) -> Result<(), ApiFailure> {
         let labels = namespace["metadata"]["labels"].as_object();
         let needs_grant = labels.into_iter().flatten().find(|(key, value)| {
             let is_level =
@@ -99,23 +117,15 @@ impl Session {
         if enforced_level(namespace) == Some("privileged") {
             self.check_baseline_not_enforced(namespace)?;
         }
+        Ok(())
+    }
+
+    /// Returns whether a new namespace keeps the level of its manifest, or its lack of a level.
+    fn keeps_requested_level(&self, level: Option<&str>) -> bool {
         let allows_any_level = (!self.checks_grants || self.gate().allows_any_labels())
             && !self.gate().enforces_baseline();
-        let needs_default =
-            self.gate().defaults_to_baseline() && enforced_level(namespace).is_none();
-        if (allows_any_level && !needs_default) || enforced_level(namespace) == Some("restricted") {
-            return Ok(());
-        }
-        let strict_default = self.has_strict_default().await;
-        // The run label has already been added, so the labels map exists.
-        if let Some(labels) = namespace["metadata"]["labels"].as_object_mut() {
-            if strict_default {
-                labels.remove(ENFORCE_LABEL);
-            } else {
-                labels.insert(ENFORCE_LABEL.to_owned(), "baseline".into());
-            }
-        }
-        Ok(())
+        let needs_default = self.gate().defaults_to_baseline() && level.is_none();
+        (allows_any_level && !needs_default) || level == Some("restricted")
     }
 
     /// Denies a change that weakens a namespace's Pod Security level, unless the run may set any label.

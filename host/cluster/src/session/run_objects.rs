@@ -1,4 +1,8 @@
 //! What a cleanup knows about a run, and which objects belong to that run.
+//!
+//! The objects of a run have three kinds of writers: the *session*, which sends the requests of set-ups and benchmarks; the
+//! *loads* of this process; and *runners*, which are other processes that share a load. The *ledger* records the collections
+//! in which each writer may have objects.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -225,6 +229,7 @@ impl RunObjects {
         }
     }
 
+    /// Returns whether a cleanup has nothing to search for.
     pub fn is_empty(&self) -> bool {
         let needs_cleanup = |writer, may_have_objects| may_have_objects && self.includes(writer);
         let mut entries = self.ledger.entries();
@@ -251,10 +256,12 @@ impl RunObjects {
         {
             return true;
         }
-        !self.loads.is_deletion_requested
-            && (!metadata["labels"][CREATED_BY_LABEL].is_null()
+        let is_of_load = || {
+            !metadata["labels"][CREATED_BY_LABEL].is_null()
                 || (self.ledger.is_used_by_loads(resource, namespace)
-                    && !self.owns_by_record(resource, metadata)))
+                    && !self.owns_by_record(resource, metadata))
+        };
+        !self.loads.is_deletion_requested && is_of_load()
     }
 
     /// Returns whether the run writes as this field manager. Only a run that may have runners accepts their names.
@@ -282,8 +289,10 @@ impl RunObjects {
         timing.map(|timing| timing.sent_ns)
     }
 
-    /// The record of runners may miss a kind, and a group's own objects have the run label too. For a kind that the session
-    /// created, a second label must show that the run label is not a copy from the session's objects.
+    /// Returns whether a load or a runner may have created an object that has the run label.
+    ///
+    /// With runners, every kind counts: the ledger may miss a kind, and a runner group's own objects have the run label too.
+    /// For a kind that the session created, a second label must show that the run label is not a copy from the session's objects.
     fn may_be_from_load(&self, resource: &Resource, metadata: &Value) -> bool {
         let has_label = |key: &str| !metadata["labels"][key].is_null();
         let namespace = metadata["namespace"].as_str().unwrap_or_default();

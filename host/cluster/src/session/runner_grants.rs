@@ -1,5 +1,8 @@
 //! Records in the ledger where the runners of a run can create objects.
 //!
+//! The *ledger* is the record of the collections that the cleanup searches. The *runners* are the processes that share a
+//! load, and the *launcher* starts them. A *grant* permits certain API requests.
+//!
 //! The launcher does not see the responses to its runners, so it relies on their grants until it has their reports. It
 //! reviews which grants the user cannot use, because a cleanup would otherwise report every forbidden search as a failure.
 
@@ -92,6 +95,7 @@ impl Session {
         Vec::new()
     }
 
+    /// Reviews the user's permissions for each collection, and records whether the runners can create objects in it.
     async fn record_reviewed(&self, collections: Vec<Collection>, timeout: Duration) {
         let deadline = Instant::now() + timeout;
         let reviews = map_concurrently(collections, |collection| {

@@ -225,7 +225,7 @@ impl Session {
                 unverified.extend(condition);
             }
         }
-        // Unverified conditions must not keep a wait alive whose other pods are rejected.
+        // An unverified condition looks transient, so it would suggest progress although other pods are rejected for good.
         if !problems.iter().any(is_blocking) {
             problems.extend(unverified);
         }
@@ -283,10 +283,10 @@ impl Session {
         let has_starting_pod = pods
             .iter()
             .any(|pod| pod_problems::diagnose_pod(pod).is_none());
-        // A full page of blocked pods is sufficient evidence.
-        let mut may_progress = !problems.iter().all(is_blocking)
-            || !pods.iter().all(is_blocked)
-            || (pending.is_incomplete && pods.len() < PAGE_SIZE as usize);
+        // A full page of blocked pods is sufficient evidence, even if the list is incomplete.
+        let lacks_evidence = pending.is_incomplete && pods.len() < PAGE_SIZE as usize;
+        let mut may_progress =
+            !problems.iter().all(is_blocking) || !pods.iter().all(is_blocked) || lacks_evidence;
         // Most pods of a large benchmark are running, so list them only if they can change the conclusion.
         if problems.iter().any(is_blocking) || pods.iter().any(is_blocked) {
             let started = self.list_pods(scope, "status.phase!=Pending", owners).await;
@@ -296,6 +296,7 @@ impl Session {
                 || self.has_starting_pod_outside_sample(scope).await;
             pods.extend(started.objects);
         }
+        // A problem names its pod by `metadata.name`, so this adds the kind and the namespace to the problems.
         for pod in &mut pods {
             let name = string_or_empty(&pod["metadata"]["name"]);
             pod["metadata"]["name"] =
@@ -328,10 +329,11 @@ impl Session {
         let scope = with_phase(scope, PENDING);
         let page = match self.list_page("v1", "Pod", &scope).await {
             Ok(page) => page,
+            // As for an incomplete sample, any failure but a denial leaves open that a pod is starting.
             Err(failure) => return failure.code != Code::Forbidden,
         };
         let is_starting = |pod: &Value| {
-            // The run's pods may follow the starting pods of other users.
+            // On a truncated page, any starting pod counts, because the run's pods may follow those of other users.
             (page.is_incomplete || unsampled.contains(namespace_of(pod)))
                 && pod["metadata"]["deletionTimestamp"].is_null()
                 && !is_blocked(pod)
@@ -344,6 +346,7 @@ fn is_workload(api_version: &str, kind: &str) -> bool {
     WORKLOAD_KINDS.contains(&(api_version, kind))
 }
 
+/// Returns whether a problem is not expected to resolve itself.
 fn is_blocking(problem: &PodProblem) -> bool {
     problem.persistence != Persistence::Transient
 }

@@ -30,7 +30,7 @@ const SHORTEN_GRACE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The first failure in each namespace.
 type Failures = BTreeMap<String, ApiFailure>;
 
-/// How to delete a batch.
+/// How to delete a batch, which is a set of objects of one kind that the cleanup deletes together.
 struct Requests {
     selector: String,
     /// By namespace.
@@ -106,6 +106,8 @@ impl Cleaner {
         }
     }
 
+    /// Divides the objects with these UIDs into deletions by selector and by name. The run's other objects of the kind are
+    /// postponed to a later batch.
     fn plan_requests(
         &self,
         resource: &Resource,
@@ -119,11 +121,13 @@ impl Cleaner {
             .partition(|object| uids.contains(&object.uid));
         let mut selector = self.objects.selector(&self.run);
         let has_setup_label = |object: &&ListedObject| object.setup_position.is_some();
+        // If the batch has no object of the set-up, the selector can exclude the postponed objects of the set-up.
         if postponed.iter().any(has_setup_label) && !due.iter().any(has_setup_label) {
             selector += &format!(",!{SETUP_LABEL}");
             postponed.retain(|object| !has_setup_label(object));
         }
-        // Namespaces cannot be deleted by selector.
+        // Namespaces cannot be deleted by selector. The selector also matches the postponed objects, which is accepted only
+        // for dependents of other objects.
         let can_select = resource.supports("deletecollection")
             && !is_namespace(resource)
             && postponed.iter().all(|object| !object.owner_uids.is_empty());
@@ -190,6 +194,7 @@ async fn delete_by_name(
             Some((object.namespace, ignore_not_found(result).err()?))
         }
     });
+    // A map keeps the last value of a key, so the reversal keeps the first failure of each namespace.
     results.await.into_iter().flatten().rev().collect()
 }
 

@@ -40,10 +40,12 @@ pub struct FoundRuns {
     pub listed: usize,
 }
 
+/// A group of objects with the label of one run.
 #[derive(Default)]
 struct Tally {
     count: u64,
     age: Option<Duration>,
+    /// What the objects show about the time at which the run started.
     evidence: StartEvidence,
 }
 
@@ -86,6 +88,7 @@ pub async fn find_runs_in(
     for (resource, tallies) in results {
         match tallies {
             Ok(mut tallies) => {
+                // The run cannot have created an object that is older than the run.
                 tallies.retain(|(run, _, second), _| {
                     let evidence = evidence.get(run).copied().unwrap_or_default();
                     !evidence.run_start(run).is_after(*second)
@@ -109,6 +112,7 @@ impl FoundRuns {
             let run = self.runs.entry(id).or_default();
             run.age = run.age.max(tally.age);
             if is_namespaces(resource) {
+                // The tallies are sorted, so the names stay sorted for the binary search.
                 run.namespaces.push(namespace);
             } else if run.namespaces.binary_search(&namespace).is_err() {
                 *run.objects.entry(resource.to_string()).or_default() += tally.count;
@@ -136,7 +140,8 @@ async fn count_objects(
             let tally = tallies
                 .entry((run.clone(), namespace, creation_second(metadata)))
                 .or_default();
-            tally.evidence.add(&run, resource, metadata, false);
+            let is_recorded = false;
+            tally.evidence.add(&run, resource, metadata, is_recorded);
             tally.count += 1;
             tally.age = tally.age.max(age(&metadata["creationTimestamp"]));
         }

@@ -1,5 +1,7 @@
 //! Finds the foreign objects that Kubernetes would delete with an object of the run: the custom resources of a CRD, and the pods
 //! that a workload has adopted. The check directly precedes the deletion, because others create such objects at any time.
+//!
+//! An object is *foreign* if the run did not create it. To *retain* an object of the run is to exclude it from the cleanup.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -94,6 +96,7 @@ impl Cleaner {
         }
     }
 
+    /// Finds the owners of foreign ReplicaSets and pods in the namespaces of `workloads`.
     async fn find_adopters(&self, workloads: &[ListedObject]) -> Result<Reasons, ApiFailure> {
         let namespaces: BTreeSet<&String> = workloads
             .iter()
@@ -119,8 +122,8 @@ impl Cleaner {
             .collect();
         let mut adopted = BTreeMap::<&String, Vec<&String>>::new();
         for (name, object) in &dependents {
-            let is_foreign = self.start.is_after(object.creation_second)
-                || (object.is_adopted && !object.is_of_run());
+            let predates_run = self.start.is_after(object.creation_second);
+            let is_foreign = predates_run || (object.is_adopted && !object.is_of_run());
             if is_foreign {
                 // A Deployment owns its pods through a ReplicaSet.
                 let indirect =
@@ -141,6 +144,7 @@ impl Cleaner {
         Ok(adopted.into_iter().map(describe).collect())
     }
 
+    /// Finds the CRDs among `definitions` that have foreign custom resources.
     async fn find_shared_definitions(
         &self,
         inventory: &Inventory,
@@ -157,6 +161,7 @@ impl Cleaner {
             };
             let kind = inventory.kinds.get(&definition.name);
             let may_be_foreign = |object: &ListedObject| {
+                // Another client may have copied the run label to its own object.
                 let is_copy =
                     kind.is_some_and(|kind| kind.listing.foreign.contains(&object.full_name()));
                 !self.is_in_run_namespace(object) && (is_copy || !object.is_of_run())
@@ -221,6 +226,7 @@ impl Cleaner {
                     Err(_) => return false,
                 };
             let metadata = &owner["metadata"];
+            // An owner that is terminating, or was replaced by an object of the same name, counts as deleted.
             if metadata["uid"] == reference["uid"] && metadata["deletionTimestamp"].is_null() {
                 let owners = array_items(&metadata["ownerReferences"]);
                 if owners.as_slice().is_empty() {

@@ -1,4 +1,7 @@
 //! Decides what a failed list means for the result of a cleanup.
+//!
+//! The *ledger* is the run's record of the collections in which it may have objects. The cleanup also searches collections
+//! outside the ledger, where a failed list may be less severe.
 
 use std::time::Duration;
 
@@ -29,6 +32,7 @@ pub(super) struct Gap {
 pub(super) enum Severity {
     /// Objects may remain, so the cleanup fails.
     Error,
+    /// The report has a note, but the cleanup does not fail.
     Warning,
     /// The user is permitted neither to list nor to create the kind, so the run has probably not used it.
     NoAccess,
@@ -57,6 +61,8 @@ impl Cleaner {
         failure: ApiFailure,
     ) -> Gap {
         let origin = self.objects.origin;
+        // A namespace that the run uses but did not create is searched for every namespaced kind. Likewise, `WHOLE_CLUSTER`
+        // is searched for every cluster-scoped kind.
         let is_searched_namespace = self.objects.existing_namespaces.contains(namespace)
             && resource.namespaced != (namespace == WHOLE_CLUSTER);
         let severity = match failure.code {
@@ -64,15 +70,16 @@ impl Cleaner {
             // An aggregated API may not support the lists that it advertises.
             Code::Invalid => Severity::Warning,
             Code::Forbidden if is_searched_namespace => {
-                match (
-                    may_create(&self.cluster, resource, namespace, self.deadline).await,
-                    origin,
-                ) {
-                    (false, _) => Severity::NoAccess,
-                    (true, Origin::Run) => Severity::Warning,
-                    (true, _) => Severity::Error,
+                if !may_create(&self.cluster, resource, namespace, self.deadline).await {
+                    Severity::NoAccess
+                } else if origin == Origin::Run {
+                    // The run cleans up after itself, so its ledger is complete.
+                    Severity::Warning
+                } else {
+                    Severity::Error
                 }
             }
+            // Unless the cleanup knows only the run ID, it knows the namespaces and lists each of them.
             Code::Forbidden if origin != Origin::RunId => Severity::Ignored,
             Code::Forbidden if resource.namespaced => Severity::Warning,
             _ => Severity::Error,

@@ -1,4 +1,7 @@
 //! The objects of a run that still exist, according to the latest lists.
+//!
+//! A *container* is a CRD or a namespace, whose deletion deletes the objects in it. A *gap* is a collection whose list has
+//! failed. The *ledger* is the run's record of the collections in which it may have objects.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -23,6 +26,7 @@ const DEFINITIONS: &str = "customresourcedefinitions.apiextensions.k8s.io";
 /// How often the cleanup deletes new objects of a kind before it concludes that a controller recreates them.
 const MAX_RECREATIONS: u32 = 3;
 
+/// What the cleanup knows about the run's objects of one resource.
 #[derive(Debug, Default)]
 pub(super) struct Kind {
     pub(super) target: Target,
@@ -39,6 +43,7 @@ pub(super) struct Kind {
 }
 
 impl Kind {
+    /// Replaces the listing. An object that is no longer listed counts as deleted, unless the list of its namespace has failed.
     pub(super) fn update(&mut self, listing: Listing) {
         let previous = std::mem::replace(&mut self.listing, listing);
         self.reconcile_gaps(&previous);
@@ -46,6 +51,7 @@ impl Kind {
             let has_gap = self.listing.has_gap_in(&object.namespace);
             match self.listing.owned.get_mut(&name) {
                 Some(current) if current.uid == object.uid => current.continue_from(&object),
+                // A new object has the same name.
                 Some(_) => {}
                 None if has_gap => drop(self.listing.owned.insert(name, object)),
                 None => drop(self.deleted.insert(name)),
@@ -55,6 +61,7 @@ impl Kind {
             .retain(|name| !self.listing.owned.contains_key(name));
     }
 
+    /// Corrects the gaps of the current listing with what the previous listing has shown.
     fn reconcile_gaps(&mut self, previous: &Listing) {
         let Listing { gaps, listed, .. } = &mut self.listing;
         let occupied: HashSet<&str> = (previous.owned.values())
@@ -66,7 +73,8 @@ impl Kind {
             {
                 *gap = earlier.clone();
             }
-            // The run's own RoleBinding may have granted the permission, so an empty collection stays empty.
+            // The cleanup loses the permission to list if it deletes the run's own RoleBinding. A collection that was empty
+            // before the denial is therefore no gap.
             let was_empty = match namespace.as_str() {
                 WHOLE_CLUSTER => occupied.is_empty(),
                 name => !occupied.contains(name),
@@ -101,6 +109,7 @@ impl Kind {
             }
         }
         self.recreations += u32::from(has_new_objects);
+        // A timeout does not replace an earlier error, which is more informative.
         if let Some((_, failure)) = failures.values().next()
             && (failure.code != Code::Timeout || self.deletion_error.is_none())
         {
@@ -117,6 +126,7 @@ impl Kind {
             .filter(|_| self.listing.owned.values().any(has_failed))
     }
 
+    /// Returns whether the object is new, and the cleanup has concluded that a controller keeps recreating this kind.
     pub(super) fn is_recreated(&self, object: &ListedObject) -> bool {
         self.recreations >= MAX_RECREATIONS
             && object.status == Status::Due
@@ -242,6 +252,7 @@ impl Inventory {
             .values()
             .filter(|object| match object.status {
                 Status::Requested | Status::Rejected => true,
+                // An object in a container of the run is deleted with that container.
                 Status::Forbidden => !self
                     .containers
                     .contains(&kind.target.resource, &object.namespace),
@@ -302,8 +313,8 @@ impl Inventory {
                 .cloned(),
         );
         let deleted = Containers {
-            namespaces: self.retain_deleted(NAMESPACES, namespaces),
-            definitions: self.retain_deleted(DEFINITIONS, self.containers.definitions.clone()),
+            namespaces: self.filter_deleted(NAMESPACES, namespaces),
+            definitions: self.filter_deleted(DEFINITIONS, self.containers.definitions.clone()),
         };
         for (name, kind) in &mut self.kinds {
             let (resource, listing) = (&kind.target.resource, &mut kind.listing);
@@ -325,7 +336,8 @@ impl Inventory {
         }
     }
 
-    fn retain_deleted(&self, kind: &str, mut names: BTreeSet<String>) -> BTreeSet<String> {
+    /// Returns the names that a complete list of the kind no longer shows.
+    fn filter_deleted(&self, kind: &str, mut names: BTreeSet<String>) -> BTreeSet<String> {
         let listing = self.kinds.get(kind).map(|kind| &kind.listing);
         names.retain(|name| {
             listing

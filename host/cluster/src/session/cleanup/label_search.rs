@@ -45,7 +45,7 @@ where
     }
 }
 
-/// Returns whether a retry may succeed.
+/// Returns whether a retry may succeed. Status 410 means that the resource version of a paginated list has expired.
 pub(super) fn is_transient(failure: &ApiFailure) -> bool {
     matches!(
         failure.code,
@@ -146,6 +146,7 @@ pub(super) async fn fold_pages<T: Default>(
     let mut result = T::default();
     while let Some(request) = pager.next_request() {
         let response = with_deadline(deadline, cluster.send(request)).await;
+        // Without a page, the list has expired and restarts, so the earlier pages must not count twice.
         let Some(page) = pager.read_page(response)? else {
             result = T::default();
             continue;

@@ -1,4 +1,6 @@
 //! Lists the objects of one kind, and decides which of them belong to the run.
+//!
+//! The *contents* are the objects in the run's CRDs and namespaces, which need not have the run label.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,12 +45,14 @@ pub(super) struct Listing {
 }
 
 impl Listing {
+    /// Adds the objects that the list of one namespace has found.
     fn extend(&mut self, other: Self) {
         self.owned.extend(other.owned);
         self.foreign.extend(other.foreign);
         self.evidence.merge(other.evidence);
     }
 
+    /// Reclassifies the objects that are older than the run as foreign, unless the session has recorded their creation.
     pub(super) fn disown_older_than(&mut self, start: RunStart) {
         let older = self.owned.extract_if(.., |_, object| {
             object.creation_ns.is_none() && start.is_after(object.creation_second)
@@ -83,6 +87,7 @@ impl Cleaner {
         }
     }
 
+    /// Reads an object's metadata, and determines who created the object.
     pub(super) fn to_listed(&self, resource: &Resource, metadata: &Value) -> ListedObject {
         let mut object = ListedObject::new(&self.run, metadata);
         let is_own_manager = |manager: &str| self.objects.is_own_manager(manager);
@@ -131,6 +136,7 @@ impl Cleaner {
         // Only a denial is specific to a namespace. After any other failure, further requests would fail too.
         let mut outage: Option<ApiFailure> = None;
         for (namespace, &scope) in &target.scopes {
+            // The list of the whole cluster has already found all objects with the run label.
             if listing.listed.contains(WHOLE_CLUSTER) && !scope.is_unfiltered {
                 continue;
             }
@@ -190,7 +196,7 @@ impl Cleaner {
             match with_deadline(self.deadline, self.cluster.get(resource, "", name)).await {
                 Ok(object) => self.classify(resource, &object, &mut listing),
                 Err(failure) if failure.code == Code::NotFound => {}
-                // The server has rejected the creation.
+                // The server has rejected the creation of this namespace, so the failure hides no object of the run.
                 Err(_)
                     if !self.objects.created_namespace(name)
                         && !self.objects.has_pending_creations() => {}
@@ -200,8 +206,8 @@ impl Cleaner {
         Ok(listing)
     }
 
-    /// Checks the label even if the server selected by it, because a server that ignores the selector must not cause a
-    /// deletion.
+    /// Adds an object to the listing as owned or foreign, or ignores it. Checks the label even if the server selected by it,
+    /// because a server that ignores the selector must not cause a deletion.
     fn classify(&self, resource: &Resource, listed: &Value, listing: &mut Listing) {
         let metadata = &listed["metadata"];
         let creation_ns = self.objects.creation_ns(resource, metadata);
@@ -219,15 +225,16 @@ impl Cleaner {
         if is_namespace(resource) {
             object.read_namespace_status(listed);
         }
-        let is_copy = creation_ns.is_none() && was_labelled_later(metadata);
-        if !is_copy && self.objects.owns(resource, metadata) {
+        let has_copied_label = creation_ns.is_none() && was_labelled_later(metadata);
+        if !has_copied_label && self.objects.owns(resource, metadata) {
             listing.owned.insert(object.full_name(), object);
-        } else if is_copy || object.owner_uids.is_empty() {
+        } else if has_copied_label || object.owner_uids.is_empty() {
             // A dependent object may inherit its owner's labels, and is deleted with its owner.
             listing.foreign.insert(object.full_name());
         }
     }
 
+    /// Adds the contents that the listing lacks: as owned objects, or as dependents that the cleanup only observes.
     fn add_contents(
         &self,
         resource: &Resource,

@@ -1,5 +1,8 @@
 //! Decides which batch to delete next, and when to wait.
 //!
+//! A *batch* is a set of objects of one kind that are deleted together. Each batch belongs to a [`Wave`], and the waves are
+//! deleted in order. *Support objects* are the objects that a controller may consist of, such as a Deployment or a Secret.
+//!
 //! The API does not show what a finalizer needs. The rule assumes that it may need any support object and any older object,
 //! and that it may wait for newer objects to go. So a pending finalizer holds back all later batches, with two exceptions:
 //!
@@ -97,6 +100,7 @@ impl Order {
         }
     }
 
+    /// Selects the first due batch that no blocker holds back. Also records the progress of the earlier batches, to detect stalls.
     pub(super) fn next_step(&mut self, inventory: &Inventory, now: Instant) -> Step {
         let batches = self.batcher.batches(inventory);
         let situation = Situation {
@@ -138,7 +142,7 @@ impl Order {
     fn blocker(&mut self, batch: &Batch<'_>, now: Instant) -> Option<Blocker> {
         let started: Vec<&ListedObject> = (batch.objects.iter().copied())
             .filter(|object| object.status != Status::Due)
-            // The owner of such a dependent still exists.
+            // In the last wave, the owner of an observed dependent still exists, so waiting cannot help.
             .filter(|object| object.status != Status::Observed || batch.key.wave != Wave::Remainder)
             .collect();
         let oldest = started.iter().map(|object| object.creation_order()).min()?;
@@ -173,7 +177,8 @@ impl Blocker {
 
     fn effect_on(&self, batch: &Batch<'_>, situation: Situation) -> Effect {
         if batch.key.wave < self.wave {
-            // Unknown objects do not hold back the finalizers of known objects.
+            // Only a kind that cannot be listed blocks from a later wave. Its unknown objects do not hold back the finalizers
+            // of known objects.
             Effect::Independent
         } else if self.has_finalizers {
             self.effect_of_finalizer(batch, situation)
@@ -213,6 +218,7 @@ impl Blocker {
     }
 }
 
+/// Returns whether the batch has an object whose deletion has not been requested.
 fn is_due(batch: &Batch<'_>) -> bool {
     batch
         .objects
@@ -234,6 +240,7 @@ fn unlisted_kinds(inventory: &Inventory, situation: Situation) -> Vec<Blocker> {
         is_stalled: true,
         is_rejected,
     };
+    // A CRD that is kept to protect foreign objects may have objects of the run that cannot be listed. Waiting cannot help.
     let has_retained_kind = has_controller && inventory.ownership.has_unlisted_objects;
     inventory
         .gaps()

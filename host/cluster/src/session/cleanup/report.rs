@@ -33,6 +33,7 @@ pub(super) fn progress(inventory: &Inventory) -> CleanupProgress {
     let terminating = inventory
         .objects_and_dependents()
         .filter(|(_, object)| object.status == Status::Terminating)
+        // Prefer an object with a finalizer.
         .min_by_key(|(_, object)| !object.has_finalizer)
         .map(|(kind, object)| to_leftover(kind, object).to_string());
     CleanupProgress {
@@ -96,6 +97,19 @@ pub(super) fn conclude(
             "namespace {names} is empty, but remains terminating, because no namespace controller has processed it"
         ));
     }
+    add_remaining_dependent(inventory, report);
+    if retains_objects {
+        report.notes.push(match report.errors.is_empty() {
+            true => "retained the remaining objects, because pending finalizers may need them; wait for the finalizers or \
+                     remove them, then repeat the cleanup",
+            false => "retained the remaining objects, because the finalizers of objects that could not be listed or \
+                      deleted may need them; resolve the error, then repeat the cleanup",
+        }.to_owned());
+    }
+}
+
+/// Names one dependent with a finalizer, preferably a terminating one.
+fn add_remaining_dependent(inventory: &Inventory, report: &mut CleanupReport) {
     let dependent = inventory
         .dependents()
         .filter(|(_, object)| {
@@ -109,17 +123,10 @@ pub(super) fn conclude(
             to_leftover(kind, object)
         ));
     }
-    if retains_objects {
-        report.notes.push(match report.errors.is_empty() {
-            true => "retained the remaining objects, because pending finalizers may need them; wait for the finalizers or \
-                     remove them, then repeat the cleanup",
-            false => "retained the remaining objects, because the finalizers of objects that could not be listed or \
-                      deleted may need them; resolve the error, then repeat the cleanup",
-        }.to_owned());
-    }
 }
 
-/// A collection of the ledger gets its own message. The denied searches get one message per namespace.
+/// Reports the failed lists. A collection in which the run may have objects according to its ledger gets its own message.
+/// The denied searches of other collections get one message per namespace.
 fn add_gaps(inventory: &Inventory, run: &RunObjects, report: &mut CleanupReport) {
     let mut denials = BTreeMap::<_, Vec<_>>::new();
     let mut reported = BTreeSet::new();
@@ -137,7 +144,7 @@ fn add_gaps(inventory: &Inventory, run: &RunObjects, report: &mut CleanupReport)
         }
     }
     for ((severity, namespace), mut resources) in denials {
-        // Users know their custom resources, and the list may be cut.
+        // The message names only the first resources, so it starts with the custom resources, which users recognise.
         resources.sort_by_key(|resource| !is_extension_group(&resource.group));
         let (kinds, place) = (
             join_names(&resources),
@@ -147,18 +154,20 @@ fn add_gaps(inventory: &Inventory, run: &RunObjects, report: &mut CleanupReport)
             .kinds
             .values()
             .filter(|kind| kind.target.scopes.contains_key(namespace));
+        let is_denial = true;
         match severity {
             Severity::Error | Severity::Warning => {
                 let message = format!(
                     "{kinds}: cannot check for objects of the run without the permission to list them in {place}"
                 );
-                report.add_message(severity == Severity::Error, true, message);
+                report.add_message(severity == Severity::Error, is_denial, message);
             }
             Severity::NoAccess if resources.len() == searched.count() => {
                 let message = format!(
                     "cannot search {place}: listing and creating are forbidden for every kind; check the name, or ask an administrator"
                 );
-                report.add_message(run.ledger.may_have_objects_in(namespace), true, message);
+                let is_error = run.ledger.may_have_objects_in(namespace);
+                report.add_message(is_error, is_denial, message);
             }
             // A command that names no collection may lack a kind for which the user has lost the permission.
             Severity::NoAccess

@@ -1,4 +1,7 @@
 //! Derives from the ledger which kinds a cleanup lists, and in which namespaces.
+//!
+//! The *ledger* is the run's record of the collections in which it may have objects. Each entry names its writer, such as
+//! the session, a load or a runner.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,6 +17,7 @@ use crate::{
 /// With more namespaces, a kind is listed once for the whole cluster, if the user has that permission.
 pub(super) const MAX_LISTED_NAMESPACES: usize = 16;
 
+/// One kind, and the lists that the cleanup sends for it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Target {
     pub(super) resource: Arc<Resource>,
@@ -80,30 +84,33 @@ impl Targets {
         let is_unfiltered = objects.may_lose_label
             && !is_namespace(entry.resource)
             && !objects.created_namespace(entry.namespace);
+        // If the run label finds the objects, one list of the whole cluster can replace those of the namespaces.
         if !is_unfiltered {
-            self.scope(entry.resource, WHOLE_CLUSTER);
+            self.ensure_scope(entry.resource, WHOLE_CLUSTER);
         }
-        *self.scope(entry.resource, entry.namespace) = ListScope {
+        *self.ensure_scope(entry.resource, entry.namespace) = ListScope {
             is_in_ledger: entry.may_have_objects,
             is_unfiltered,
         };
     }
 
+    /// Adds the lists of a discovered kind that the ledger may not name.
     fn add_searches(&mut self, objects: &RunObjects, resource: &Arc<Resource>) {
         if objects.searches_all_kinds() {
-            self.scope(resource, WHOLE_CLUSTER);
+            self.ensure_scope(resource, WHOLE_CLUSTER);
         }
         let has_scope = |namespace: &str| resource.namespaced || namespace == WHOLE_CLUSTER;
         if objects.includes(Writer::Runner) {
             for namespace in objects.ledger.unnamed_collections(resource) {
                 if has_scope(namespace) {
-                    self.scope(resource, namespace).is_in_ledger = true;
+                    self.ensure_scope(resource, namespace).is_in_ledger = true;
                 }
             }
         }
         for namespace in &objects.existing_namespaces {
+            // A namespace is searched for the namespaced kinds, and `WHOLE_CLUSTER` for the cluster-scoped kinds.
             if resource.namespaced != (namespace == WHOLE_CLUSTER) {
-                self.scope(resource, namespace);
+                self.ensure_scope(resource, namespace);
             }
         }
     }
@@ -129,10 +136,11 @@ impl Targets {
         } else {
             WHOLE_CLUSTER
         };
-        self.scope(&resource, namespace).is_in_ledger |= entry.may_have_objects;
+        self.ensure_scope(&resource, namespace).is_in_ledger |= entry.may_have_objects;
     }
 
-    fn scope(&mut self, resource: &Arc<Resource>, namespace: &str) -> &mut ListScope {
+    /// Adds a list of the resource in the namespace, unless there is one already, and returns its settings.
+    fn ensure_scope(&mut self, resource: &Arc<Resource>, namespace: &str) -> &mut ListScope {
         let target = self.kinds.entry(resource.to_string());
         let target = target.or_insert_with(|| Target::new(Arc::clone(resource)));
         target.scopes.entry(namespace.to_owned()).or_default()

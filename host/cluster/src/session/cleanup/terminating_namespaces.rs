@@ -1,4 +1,7 @@
 //! Verifies what the namespace controller reports.
+//!
+//! While pods remain in a terminating namespace, the controller reports that no content and no finalizers are left. Its
+//! conditions are therefore trusted only after a list has shown that the namespace has no pods.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,7 @@
 //! Converts an operation to a request: checks grants, sets labels, and validates what the server does not.
+//!
+//! An *unmanaged* session sends the host's own requests, which get no labels and no dry run. The *host labels* are the labels
+//! by which kperf-host finds objects to delete, such as the run label.
 
 use std::sync::Arc;
 
@@ -112,6 +115,7 @@ impl Session {
     ) -> Result<PreparedOperation, ApiFailure> {
         let (namespace, name) = (manifest.namespace.clone(), manifest.name.clone());
         self.authorize_resource(Verb::Patch, &resource, "", &namespace, &name)?;
+        // Outside the run's namespaces, a missing object is created instead, which gives it the run label.
         let before = match self.set_labels(&resource, manifest).await {
             Err(failure) if failure.code == Code::NotFound => {
                 return self.prepare_create(resource, manifest).await;
