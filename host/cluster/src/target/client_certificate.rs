@@ -65,19 +65,22 @@ pub(crate) fn expiry(identity: &CertifiedKey) -> Option<SystemTime> {
 /// Returns the end of a certificate's validity period (RFC 5280, §4.1).
 fn not_after(certificate: &[u8]) -> Option<SystemTime> {
     const VERSION_TAG: u8 = 0xa0;
-    let (_, certificate, _) = split_der_element(certificate)?;
-    let (_, mut fields, _) = split_der_element(certificate)?;
-    let (tag, _, after) = split_der_element(fields)?;
-    if tag == VERSION_TAG {
-        fields = after;
+    // Certificate ::= SEQUENCE { tbsCertificate, ... }
+    let certificate = DerElement::parse(certificate)?.content;
+    let mut fields = DerElement::parse(certificate)?.content;
+    // A version 1 certificate has no version field.
+    let first = DerElement::parse(fields)?;
+    if first.tag == VERSION_TAG {
+        fields = first.rest;
     }
     // Skip serial number, algorithm and issuer.
     for _ in 0..3 {
-        (_, _, fields) = split_der_element(fields)?;
+        fields = DerElement::parse(fields)?.rest;
     }
-    let (_, validity, _) = split_der_element(fields)?;
-    let (_, _, end) = split_der_element(validity)?;
-    let (_, text, _) = split_der_element(end)?;
+    // Validity ::= SEQUENCE { notBefore, notAfter }
+    let validity = DerElement::parse(fields)?.content;
+    let not_before = DerElement::parse(validity)?;
+    let text = DerElement::parse(not_before.rest)?.content;
     let text = std::str::from_utf8(text).ok()?.strip_suffix('Z')?;
     // A two-digit year is in the range 1950 to 2049.
     let text = match text.len() {
@@ -90,20 +93,30 @@ fn not_after(certificate: &[u8]) -> Option<SystemTime> {
     Some(end.timestamp().into())
 }
 
-/// Splits the first DER element into its tag and content, and returns the remaining bytes too.
-fn split_der_element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
-    let (&tag, rest) = der.split_first()?;
-    let (&first, mut rest) = rest.split_first()?;
-    let mut length = usize::from(first);
-    if first & 0x80 != 0 {
-        let (bytes, after) = rest.split_at_checked(usize::from(first & 0x7f))?;
-        length = bytes.iter().try_fold(0_usize, |length, byte| {
-            length.checked_mul(256)?.checked_add(usize::from(*byte))
-        })?;
-        rest = after;
+/// The first element of some DER data.
+struct DerElement<'a> {
+    tag: u8,
+    content: &'a [u8],
+    /// The bytes after the element.
+    rest: &'a [u8],
+}
+
+impl<'a> DerElement<'a> {
+    fn parse(der: &'a [u8]) -> Option<Self> {
+        let (&tag, rest) = der.split_first()?;
+        let (&first, mut rest) = rest.split_first()?;
+        let mut length = usize::from(first);
+        // In the long form, the lower seven bits are the number of bytes that hold the length.
+        if first & 0x80 != 0 {
+            let (bytes, after) = rest.split_at_checked(usize::from(first & 0x7f))?;
+            length = bytes.iter().try_fold(0_usize, |length, byte| {
+                length.checked_mul(256)?.checked_add(usize::from(*byte))
+            })?;
+            rest = after;
+        }
+        let (content, rest) = rest.split_at_checked(length)?;
+        Some(Self { tag, content, rest })
     }
-    let (content, after) = rest.split_at_checked(length)?;
-    Some((tag, content, after))
 }
 
 #[cfg(test)]

@@ -73,6 +73,7 @@ pub(crate) async fn build(
         return Ok(with_renewal(static_headers, initial, plugin));
     }
 
+    // kube handles the remaining cases: a fixed token, a user name and password, and an auth provider.
     let config = loaded.config.clone();
     // kube blocks while the command of an auth provider runs.
     let built = tokio::task::spawn_blocking(move || build_auth_service(&config))
@@ -88,6 +89,7 @@ pub(crate) async fn build(
     };
     let initial = fetch_authorization(&mut service).await;
     let initial = initial.map_err(|error| from_layer_error(info, origin, error))?;
+    // Without an auth provider, the header never changes.
     if info.auth_provider.is_none() {
         let mut headers = static_headers;
         headers.insert(AUTHORIZATION, initial);

@@ -44,14 +44,17 @@ pub(crate) fn load(source: &ServerFlags) -> Result<LoadedConfig, TargetError> {
     config.accept_invalid_certs = source.insecure_skip_tls_verify;
     let path_string = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
     let ca_file = path_string(&source.ca_file);
+    // No flag takes the certificates as inline data.
+    let no_inline_data = ("", None);
     config.root_cert =
-        tls::load_certificates(origin, ("", None), ("--ca-file", ca_file.as_deref()))?;
+        tls::load_certificates(origin, no_inline_data, ("--ca-file", ca_file.as_deref()))?;
     let user = &mut config.auth_info;
     user.client_certificate = path_string(&source.client_certificate);
     user.client_key = path_string(&source.client_key);
     user.token_file = path_string(&source.token_file);
     user.token = source.token.as_deref().map(Into::into);
     check_user(user, origin)?;
+    // `check_user` removes an empty token.
     if source.token.is_some() && user.token.is_none() {
         return Err(invalid_setting("--token", "is empty"));
     }

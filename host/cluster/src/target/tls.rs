@@ -30,6 +30,7 @@ pub(crate) fn decode_base64(data: &str) -> Option<Vec<u8>> {
 }
 
 /// Reads and validates PEM data from a base64 string or a file. As in kubectl, inline data takes precedence.
+/// Each pair is the name of a setting, for error messages, and its value.
 pub(crate) fn load_pem(
     origin: &str,
     kind: PemKind,

@@ -74,6 +74,7 @@ struct State {
     certificate: Option<Arc<CertifiedKey>>,
     certificate_version: u64,
     forced_refresh: ForcedRefresh,
+    /// How long after a forced refresh a 401 forces no further refresh.
     pause: Duration,
 }
 
@@ -169,12 +170,14 @@ impl HeaderProvider for RefreshingCredentials {
 
     fn on_unauthorized(&self, headers: &HeaderMap) -> bool {
         let mut state = self.state.write();
+        // The request had earlier credentials, which have already been replaced.
         if state.headers != *headers {
             return false;
         }
         let pause = match state.forced_refresh {
             ForcedRefresh::InProgress => return true,
             ForcedRefresh::Finished(at) if at.elapsed() < state.pause => return false,
+            // A 401 soon after the pause means that the rejections continue.
             ForcedRefresh::Finished(at) if at.elapsed() < 2 * state.pause => {
                 self.max_pause.min(2 * state.pause)
             }
