@@ -84,6 +84,7 @@ impl TimeHistogram {
         if self.is_empty() {
             return self.clone_from(other);
         }
+        // A few buckets are inserted in place. Otherwise the two sorted lists are merged into a new one.
         if other.counts.len() < self.counts.len() / 16 {
             other.counts.iter().for_each(|entry| self.insert(*entry));
             return;

@@ -39,7 +39,9 @@ pub(crate) struct Merger {
     server_messages: ServerMessages,
     shard_states: BTreeMap<u32, ShardState>,
     pending_intervals: BTreeMap<u32, PendingInterval>,
+    /// The index of the next interval to emit.
     next_index: u32,
+    /// The end of the last emitted interval, since the start of the phase.
     last_end_ns: u64,
     counters: ShardCounters,
     reports: Vec<ShardReport>,
@@ -54,8 +56,10 @@ pub(crate) struct Merger {
 /// State of one shard.
 struct ShardState {
     /// Maps the index of each record of requests to its index in `Merger::series`.
+    /// The record of a workflow has no series, and maps to `u32::MAX`.
     series: Vec<u32>,
     keys: Vec<RecordKey>,
+    /// Returns drained recorders to the shard, which reuses their memory.
     recycle: mpsc::Sender<Box<Recorder>>,
     /// Number of intervals delivered so far.
     delivered: u32,
@@ -297,7 +301,7 @@ impl Merger {
                 }
             }
             for (name, total) in &mut self.workflows {
-                let is_first = total.succeeded == 0;
+                let had_no_success = total.succeeded == 0;
                 if let Some(workflow) = pending.workflows.get(name.as_str()) {
                     total.merge(workflow);
                 }
@@ -305,7 +309,7 @@ impl Merger {
                     pending
                         .state
                         .first_iterations
-                        .insert(name.clone(), is_first);
+                        .insert(name.clone(), had_no_success);
                 }
             }
             add_counters(&mut self.counters, pending.counters);

@@ -21,13 +21,16 @@ const MAX_UNCOMPRESSED_BYTES: usize = HEADER_BYTES + BUCKET_COUNT as usize * MAX
 pub fn encode(histogram: &TimeHistogram) -> Vec<u8> {
     let counts = encode_counts(histogram);
     let mut uncompressed = Vec::with_capacity(HEADER_BYTES + counts.len());
+    // The header: cookie, length of the counts, normalising index offset, and significant digits.
     for word in [V2, counts.len() as u32, 0, u32::from(DIGITS)] {
         uncompressed.extend(word.to_be_bytes());
     }
+    // The header continues with the bounds and the ratio for the conversion to floating-point values.
     for long in [LOWEST_NS, HIGHEST_NS, 1.0_f64.to_bits()] {
         uncompressed.extend(long.to_be_bytes());
     }
     uncompressed.extend(counts);
+    // The second word is the compressed length, which is filled in below.
     let mut encoded = [V2_DEFLATE, 0].map(u32::to_be_bytes).concat();
     let mut zlib = ZlibEncoder::new(&mut encoded, Compression::default());
     if let Err(error) = zlib
@@ -155,10 +158,12 @@ fn read_counts(uncompressed: &[u8], entries: &mut [(u32, u64)]) -> Result<(usize
         // overwrites a run length. Nearly all numbers fit in one byte.
         while let Some(byte) = bytes.as_slice().first().filter(|byte| **byte < 0x80) {
             bytes.next();
+            // ZigZag encodes a count `n` as `2n`, and a run of `n` empty buckets as `2n - 1`.
             let (half, is_run) = (u64::from(byte >> 1), u64::from(byte & 1));
             let slot = entries.get_mut(len).ok_or_else(corrupt)?;
             *slot = (bucket as u32, half);
             len += usize::from(half != 0) & (is_run ^ 1) as usize;
+            // The first mask has all bits set for a count, and the second for a run.
             sum = sum.saturating_add(half & is_run.wrapping_sub(1));
             bucket += 1 + (half & is_run.wrapping_neg());
         }

@@ -1,4 +1,7 @@
 //! The load generator's self-check: determines whether the metrics of a phase reflect the server or the load generator.
+//!
+//! A *shard* is a thread of the load generator. The *send lag* is the delay of a send that the shard itself causes. The
+//! arrivals within one *tick* are sent together. The *feed* holds the requests that were prefetched from the generator plugin.
 
 mod connection_waits;
 mod socket_limits;
@@ -232,6 +235,7 @@ impl SendLag {
         Some(Self {
             measured_p99: measured_at(0.99),
             p99: lag_at(0.99),
+            // Without enough latencies to compare with, assume that the lag accounts for the whole latency.
             overhead: overheads.reduce(f64::max).unwrap_or(1.0),
         })
     }
@@ -298,6 +302,7 @@ fn check_cpu(
     let had_idle_clients = max_client_wait < Some(limit::MIN_REPORTED_WAIT)
         && count(result, counter::DROPPED) == 0
         || client_wait_ratio(result, tick) < limit::MIN_WAITED_RATIO;
+    // From here on, `None` means that the CPU usage alone decides.
     let send_lag = send_lag.filter(|_| is_open_loop && had_idle_clients);
     if send_lag.is_some_and(|send_lag| send_lag.overhead < limit::OVERHEAD_DEGRADED) {
         return;
@@ -392,6 +397,7 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
     // The burst after a pause of the load generator exhausts the prefetched requests of any generator.
     let starved = count(result, counter::FEED_STARVED)
         .saturating_sub(count_lagged(result, limit::LAG_SATURATED));
+    // An arrival may be counted as starved without being sent, so the share is capped at 1.
     let share = ratio(starved, iterations(result).max(starved));
     if let Some(severity) = severity_for(share, limit::STARVED_DEGRADED, limit::STARVED_SATURATED) {
         // A generator that provides its own arrival times is limited to one shard.

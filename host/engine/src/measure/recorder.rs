@@ -246,6 +246,7 @@ impl Recorder {
                 }
                 Some(failure) => {
                     record.record_failure(failure.key());
+                    // Timeouts and slow failures count as latencies. The service times of other failures are only summed.
                     if completion.is_timeout() {
                         record.record_latency(response_ns, service_ns);
                     } else if completion.is_slow_failure(service_ns.unwrap_or_default()) {
@@ -310,6 +311,7 @@ pub(crate) struct RawColumns {
     scheduled_ns: Vec<u64>,
     response_ns: Vec<u64>,
     service_ns: Vec<u64>,
+    /// 0 for a success, otherwise 1 + the index of the failure in `failures`.
     failure: Vec<u32>,
     failures: Vec<FailedExchange>,
 }

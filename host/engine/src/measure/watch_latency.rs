@@ -4,6 +4,10 @@
 //! versions with timestamps. The engine matches them once per interval, because the write and the watch may be on
 //! different shards.
 //!
+//! A `Scope` is a resource in one namespace or in all. Its `subset` is a hash: of the selectors of a watch, or of the
+//! *target* of a write, which is the object or the collection in which the write creates one. Its `run` is the run label
+//! that a watch selects, or that a written object has.
+//!
 //! A watch has stalled if it received nothing for some time until its end, although writes in its scope continued.
 //! The events of those writes are counted as missing. So are the events that a watch skips, loses by an early end, or
 //! still lacks after a brief wait at the end of the load.
@@ -164,6 +168,7 @@ impl WatchProgress {
         })
     }
 
+    /// True if the watch was still behind at the end of the wait for its last events.
     fn has_waited_in_vain(&self) -> bool {
         self.waited >= MAX_LAST_EVENTS_WAIT
     }
@@ -238,6 +243,7 @@ impl VersionLog {
         self.recent_writes.take()
     }
 
+    /// Records the end of a watch that may have missed events. `is_cancelled` means that the client ended the watch.
     fn record_watch_end(&self, progress: WatchProgress, ended_at: Instant, is_cancelled: bool) {
         if !progress.is_accountable {
             return;
@@ -282,6 +288,7 @@ impl VersionLog {
                 is_ordered: watch.is_ordered,
                 is_deleted: event.is_deleted,
             });
+            // Initial events are always `ADDED`, so any other type shows that they are over.
             watch.is_ordered |= event.is_modified || event.is_deleted;
             watch.highest_version = watch.highest_version.max(version);
         }
@@ -340,6 +347,7 @@ impl DeliveryTracker {
         }
     }
 
+    /// Returns the number of events that an ended watch should have received by its end, but did not.
     fn overdue_events(&self, watch: &EndedWatch) -> u64 {
         let WatchProgress {
             scope,
@@ -349,17 +357,18 @@ impl DeliveryTracker {
             ..
         } = watch.progress;
         let has_waited = watch.progress.has_waited_in_vain();
-        // Such a watch also loses its backlog.
+        // A watch that was cut off, or did not catch up, may also lack the events of writes before its last read.
         let since = if watch.was_cut_off || has_waited {
             started_at
         } else {
             last_read_at
         };
         let may_lack_events = |selector| self.selections.may_lack_events(selector, highest_version);
+        // For selectors other than the run label, only earlier matches show which writes cause an event.
         if scope.run.is_none() && !scope.subset.is_none_or(may_lack_events) {
             return 0;
         }
-        // A no-op write returns a version that the watch has already passed.
+        // The range excludes a no-op write, which returns a version that the watch has already passed.
         let undelivered = self
             .writes
             .range((highest_version, u32::MAX)..)
@@ -413,6 +422,7 @@ impl DeliveryTracker {
             }
             Some(write) => {
                 let sent_at = write.sent_at;
+                // Skip a write from before the watch started, and a no-op write that followed the event of its version.
                 if event.watch_start <= sent_at && sent_at <= event.received_at {
                     latencies_ns.push((event.received_at - sent_at).as_nanos() as u64);
                     if event.is_ordered || write.is_create {
@@ -435,8 +445,8 @@ fn count_skipped(writes: &BTreeMap<Version, Write>, event: &ReceivedEvent) -> u6
     let first = event
         .previous_version
         .map(|previous| previous.saturating_add(1));
-    let selects_any = event.scope.subset.is_none() || event.scope.run.is_some();
-    let Some(first) = first.filter(|first| *first < version && selects_any) else {
+    let has_known_selection = event.scope.subset.is_none() || event.scope.run.is_some();
+    let Some(first) = first.filter(|first| *first < version && has_known_selection) else {
         return 0;
     };
     writes

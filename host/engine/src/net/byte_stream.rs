@@ -31,7 +31,7 @@ thread_local! {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Reads {
     pub(crate) total_bytes: u64,
-    /// The size of the largest read.
+    /// The size of the largest read; `usize::MAX` if a read filled its buffer.
     pub(crate) largest: usize,
 }
 
@@ -96,6 +96,7 @@ impl ByteStream {
             }
         }
         let received = BUFFER.with_borrow_mut(|buffer| {
+            // rustls needs contiguous records, so the read leaves space at the front for the bytes that rustls has not consumed.
             let pending = self.tls.as_ref().map_or(&[][..], |tls| &tls.pending);
             let Some(buffer) = buffer.get_mut(..pending.len() + limit) else {
                 let message = "the server's TLS handshake message is too large";
@@ -152,6 +153,7 @@ impl AsyncRead for ByteStream {
         out: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let (this, capacity) = (self.get_mut(), out.remaining());
+        // A read may yield no plaintext, as for part of a TLS record. Returning no data would signal the end of the stream.
         while capacity > 0 && out.remaining() == capacity {
             let mut unread = Vec::new();
             let received =

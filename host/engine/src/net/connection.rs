@@ -152,9 +152,11 @@ impl Connection {
         let started = Instant::now();
         let version = self.dialer.target().headers.certificate_version();
         let socket = self.open_socket().await;
+        // The dialer records the time of the DNS lookup itself.
         self.dialer.record_time(started.elapsed(), Duration::ZERO);
         *self.socket.borrow_mut() = Some(socket?);
         self.certificate_version.set(version);
+        // The certificate may have been renewed during the dial.
         self.replace_if_outdated();
         self.assign_streams();
         Ok(())
@@ -256,6 +258,7 @@ impl Connection {
                     }
                 });
                 *socket.task.borrow_mut() = Some(task.abort_handle());
+                // HTTP/1.1 has no stream IDs.
                 0
             }
         };
@@ -308,6 +311,7 @@ impl Connection {
             HttpSocket::Http1(socket) => socket.was_used.get(),
         };
         if !self.is_closed.get() {
+            // If the socket was lost before its first request, the server is probably rejecting connections, so back off.
             spawn_local(redial(Rc::clone(self), was_used));
         }
     }
@@ -356,6 +360,7 @@ async fn dial_with_backoff(connection: &Rc<Connection>) -> bool {
     while !connection.is_closed.get() {
         match connection.dial().await {
             Ok(()) => {
+                // The connection was closed during the dial, so the new socket must be closed too.
                 if connection.is_closed.get() {
                     connection.close();
                 }

@@ -93,6 +93,7 @@ impl ConnectionPool {
                 && last_error
                     .as_ref()
                     .is_none_or(ConnectError::may_affect_one_server);
+            // One open connection proves that the server is reachable, whatever has failed.
             while running.len() < MAX_CONCURRENT_DIALS
                 && (may_be_reachable || !self.connections.borrow().is_empty())
                 && let Some(index) = pending.pop_front()
@@ -102,10 +103,12 @@ impl ConnectionPool {
             }
             match running.join_next().await {
                 None => {
+                    // Pending connections remain only if dialling has stopped after failures.
                     return last_error
                         .filter(|_| !pending.is_empty())
                         .map_or(Ok(connect_times), Err);
                 }
+                // The retries share one budget, of one retry per connection. Beyond it, the next arm returns the error.
                 Some(Ok((index, Err(error))))
                     if failures < indices.len().max(MAX_INITIAL_FAILURES) =>
                 {

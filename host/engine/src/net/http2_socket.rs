@@ -174,7 +174,8 @@ impl Http2Socket {
         !self.is_lost.get() && !is_hung && self.machine.borrow().is_usable()
     }
 
-    /// As in client-go, these requests count against the stream limit until the server shows that it is alive.
+    /// The number of requests that were sent and cancelled since the server last sent anything. As in client-go, these
+    /// requests count against the stream limit until the server shows that it is alive.
     fn count_silent_cancels(&self) -> u32 {
         match self.silent_cancels.get() {
             Some((count, since)) if since == self.event_queue.timestamp.last_received() => count,
@@ -259,6 +260,7 @@ impl Http2Socket {
         let silent_since = self.event_queue.timestamp.last_received();
         if handler.exchange.sent_at > silent_since {
             let count = self.count_silent_cancels();
+            // The first cancellation in a silence checks whether the server is alive.
             if count == 0 {
                 self.machine.borrow_mut().send_ping();
             }

@@ -92,6 +92,13 @@ async fn http_connect(
 const VERSION: u8 = 5;
 const METHOD_NO_AUTH: u8 = 0;
 const METHOD_PASSWORD: u8 = 2;
+/// The version of the password exchange (RFC 1929).
+const PASSWORD_VERSION: u8 = 1;
+const COMMAND_CONNECT: u8 = 1;
+const RESERVED: u8 = 0;
+const ADDRESS_IPV4: u8 = 1;
+const ADDRESS_DOMAIN: u8 = 3;
+const ADDRESS_IPV6: u8 = 4;
 
 /// Requests a tunnel from a SOCKS5 proxy (RFC 1928). The proxy resolves the host name, which may be known only there.
 async fn socks5(
@@ -113,13 +120,14 @@ async fn socks5(
     match (chosen, credentials) {
         ([VERSION, METHOD_NO_AUTH], _) => {}
         ([VERSION, METHOD_PASSWORD], Some((user, password))) => {
-            let mut auth_request = vec![1];
+            let mut auth_request = vec![PASSWORD_VERSION];
             push_length_prefixed(&mut auth_request, user.as_bytes())?;
             push_length_prefixed(&mut auth_request, password.as_bytes())?;
             stream.write_all(&auth_request).await?;
             let mut reply = [0; 2];
             stream.read_exact(&mut reply).await?;
-            if reply[1] != 0 {
+            let [_version, status] = reply;
+            if status != 0 {
                 return fail("rejected the user name and password");
             }
         }
@@ -128,18 +136,18 @@ async fn socks5(
         }
         _ => return fail("does not support SOCKS5"),
     }
-    let mut request = vec![VERSION, 1, 0];
+    let mut request = vec![VERSION, COMMAND_CONNECT, RESERVED];
     match host.parse::<IpAddr>() {
         Ok(IpAddr::V4(address)) => {
-            request.push(1);
+            request.push(ADDRESS_IPV4);
             request.extend_from_slice(&address.octets());
         }
         Ok(IpAddr::V6(address)) => {
-            request.push(4);
+            request.push(ADDRESS_IPV6);
             request.extend_from_slice(&address.octets());
         }
         Err(_) => {
-            request.push(3);
+            request.push(ADDRESS_DOMAIN);
             push_length_prefixed(&mut request, host.as_bytes())?;
         }
     }
@@ -147,7 +155,8 @@ async fn socks5(
     stream.write_all(&request).await?;
     let mut head = [0; 4];
     stream.read_exact(&mut head).await?;
-    let reason = match head[1] {
+    let [_version, reply_code, _reserved, address_type] = head;
+    let reason = match reply_code {
         0 => "",
         2 => "does not allow connections to this server",
         3 | 4 => "cannot reach the server",
@@ -157,10 +166,10 @@ async fn socks5(
     if !reason.is_empty() {
         return fail(reason);
     }
-    // Skip the proxy's bound address; the server's bytes follow it.
-    let length = match head[3] {
-        1 => 4,
-        4 => 16,
+    // Skip the proxy's bound address and its two-byte port; the server's bytes follow them.
+    let length = match address_type {
+        ADDRESS_IPV4 => 4,
+        ADDRESS_IPV6 => 16,
         _ => usize::from(stream.read_u8().await?),
     };
     let mut rest = vec![0; length + 2];

@@ -3,7 +3,8 @@
 //! Only the captured values are stored, and the rest of the body is ignored once all of them are known. Capturing is
 //! therefore cheap even if many clients read large lists. A pointer is resolved once its value has been read, or once
 //! the object or array that would contain the value has ended. If the body is truncated, the values captured so far
-//! remain valid. A list selector buffers one element at a time, until an element matches.
+//! remain valid. A list selector is a segment of a pointer that selects an array element by its content. It buffers one
+//! element at a time, until an element matches.
 //!
 //! The JSON is not validated, only split into values. A protobuf body yields only some fields of `metadata`, and other
 //! bodies yield no values.
@@ -147,6 +148,7 @@ struct ValueState {
 impl Capture {
     pub(crate) fn new(pointers: &Rc<CapturePointers>) -> Self {
         let count = pointers.tokens.len();
+        // The lowest `count` bits.
         let all = PointerSet::MAX
             .checked_shr(PointerSet::BITS - count as u32)
             .unwrap_or(0);
@@ -333,6 +335,7 @@ impl Capture {
     /// Reads the first byte of a value.
     fn start_value(&mut self, wanted: PointerSet, byte: u8) {
         let depth = self.path.len();
+        // The value is buffered if a list selector must test it, or if a pointer ends at it.
         let is_captured = self.selecting(|segment| segment.selector.is_some()) != 0
             || self
                 .pointers

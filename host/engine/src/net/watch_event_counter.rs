@@ -189,6 +189,7 @@ impl WatchScanner {
         else {
             return &[];
         };
+        // The four bytes of the length may span chunks, so they are read one at a time.
         if let Some(slot) = length.get_mut(*length_bytes_read) {
             *slot = bytes.first().copied().unwrap_or_default();
             *length_bytes_read += 1;
@@ -269,6 +270,7 @@ impl WatchScanner {
             let len = (prefix_bytes - self.head.len()).min(bytes.len());
             let (first, rest) = bytes.split_at(len);
             self.head.extend_from_slice(first);
+            // The prefix is complete, so the event's type now decides whether the rest is buffered.
             if self.head.len() == prefix_bytes && !rest.is_empty() {
                 self.buffer(rest);
             }
@@ -427,6 +429,7 @@ pub(super) mod protobuf {
             (false, "uid") => 5,
             (false, "resourceVersion") => 6,
             (false, "creationTimestamp") => {
+                // `ObjectMeta.creationTimestamp(8)` → `seconds(1)`.
                 let (1, Value::Number(seconds), _) = field(metadata(object, 8)?)? else {
                     return None;
                 };
@@ -445,6 +448,7 @@ pub(super) mod protobuf {
     }
 
     /// The content of a field, possibly truncated. All preceding fields must be length-delimited.
+    /// The key of a field is its number, followed by three bits for its wire type.
     fn partial_field(mut message: &[u8], wanted: u64) -> Option<&[u8]> {
         loop {
             let (key, rest) = varint(message)?;
@@ -473,6 +477,8 @@ pub(super) mod protobuf {
         None
     }
 
+    /// Returns the number and the value of the first field, and the remaining bytes. The wire types are 0 for a varint, 1 for
+    /// 64 bits, 2 for length-delimited bytes and 5 for 32 bits.
     fn field(message: &[u8]) -> Option<(u64, Value<'_>, &[u8])> {
         let (key, rest) = varint(message)?;
         let (value, rest) = match key & 7 {

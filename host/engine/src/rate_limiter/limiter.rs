@@ -1,6 +1,10 @@
 //! The [`RateLimiter`] decides which arrival is sent next. Arrivals whose scheduled time has passed wait in a bounded
 //! backlog.
 //!
+//! An *arrival* is the scheduled send of one request. It is *released* at its scheduled time, or at the end of its *tick*,
+//! which is a period whose arrivals are sent together. It is then *admitted* to the backlog or dropped, and finally
+//! *acquired* by a client. In a *replay*, the source of the requests provides the times.
+//!
 //! The rate limiter is pure logic: the caller passes the time and the number of idle clients. The backlog is stored as
 //! index ranges, so even a million arrivals need little memory. When the backlog is full, the newest arrivals are
 //! dropped, as in a server's queue, so that the longest waits are still measured.
@@ -17,7 +21,8 @@ pub(crate) struct RateLimiter {
     /// Maximum number of arrivals that this shard sends.
     max_arrivals: u64,
     duration_ns: u64,
-    /// True until the end of the duration if the last arrival may be long before that end, as in a final pause.
+    /// True while the phase must wait for the end of its duration, even after the last arrival. With a variable rate, that
+    /// arrival may be long before the end, as in a final pause.
     awaits_end: bool,
     tick_ns: u64,
     max_backlog: u64,
@@ -130,7 +135,7 @@ impl RateLimiter {
         }
     }
 
-    /// Returns true if an arrival can be sent now.
+    /// Admits the arrivals that are released by now, and returns true if an arrival can be sent.
     pub(crate) fn is_ready(&mut self, now_ns: u64, idle_clients: u64) -> bool {
         if self.arrivals.is_none() {
             return self.next_index < self.max_arrivals && now_ns < self.duration_ns;

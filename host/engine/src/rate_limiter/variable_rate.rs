@@ -17,7 +17,8 @@ use crate::config::{ArrivalProcess, Pacing, PhaseConfig};
 pub(crate) struct VariableRate {
     pacing: Pacing,
     poisson: Option<PoissonProcess>,
-    /// The midpoint of the gap, or of this engine's part of it, so that the number of arrivals up to any time is the rounded integral.
+    /// The position of an arrival within its gap. It is 0.5, so that the number of arrivals up to any time is the rounded
+    /// integral. Interleaved engines divide the gap: two engines have the offsets 0.25 and 0.75.
     offset: f64,
     share: ShardShare,
     /// The previous phase-wide result of [`Self::count_until`], where the next search starts.
@@ -60,6 +61,7 @@ impl VariableRate {
     /// Number of this shard's arrivals that are scheduled at or before `now_ns`. An exponential search, which usually
     /// ends after one or two steps.
     pub(crate) fn count_until(&self, now_ns: u64) -> u64 {
+        // The time `u64::MAX` means never, so such an arrival is never due.
         let is_due = |index| self.phase_scheduled_ns(index) <= now_ns.min(u64::MAX - 1);
         // All arrivals before `low` are due, and the arrival `high` is not.
         let mut low = self.last_count.get();

@@ -1,4 +1,7 @@
 //! The thread of a shard, which runs each phase from opening the source to sending the report.
+//!
+//! Two tasks run a [`Phase`]. [`drive`] handles the timers, the stops and the ends of the intervals, and [`pacer`] releases the
+//! arrivals. A phase is *closed* once it sends no more requests, and *done* once all its requests have finished.
 
 mod pending_stop;
 mod preparation;
@@ -203,7 +206,7 @@ async fn run_phase(mut assignment: Assignment, pool: &ConnectionPool) {
         return;
     };
     let is_replay = workload.feed.owns_arrivals();
-    // No request has waited for the dials before the phase.
+    // Discard the times of the dials before the phase, because no request has waited for them.
     pool.take_slowest_dial();
     let phase = Phase::new(start, &assignment, workload, pool, connections);
     let phase = Rc::new(RefCell::new(phase));
@@ -320,7 +323,8 @@ async fn drive(
     let mut end_reason = EndReason::Completed;
     // Reset the outage timer: opening the sources may already have taken longer than the maximum outage.
     if let Some(outage) = &assignment.outage {
-        outage.is_exceeded(start, true);
+        let is_connected = true;
+        outage.is_exceeded(start, is_connected);
     }
     loop {
         if let Some(due) = pending_stop.take_if(|pending| pending.is_due(&phase.borrow())) {
@@ -423,6 +427,7 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
             yield_now().await;
             continue;
         }
+        // A sleep of the thread blocks the connections too, so it is skipped until they have written the latest sends.
         if let Some(next) = next.filter(|next| phase.borrow().can_idle_sleep(*next)) {
             if phase.borrow().totals.sends == written {
                 thread::sleep(next.saturating_duration_since(Instant::now()));

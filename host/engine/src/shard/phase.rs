@@ -12,6 +12,9 @@
 //!
 //! After a step of a workflow, `finish` sends the next step instead of claiming an arrival; see [`workflow`].
 //! After a watch that is held for the whole phase, it reopens the watch; see [`reflector`].
+//!
+//! An *arrival* is the scheduled send of one request. The [`Feed`] holds the requests that were prefetched from the source.
+//! An *exchange* is one HTTP request with its response; a request with pages or retries has several.
 
 mod arrival_dispatch;
 mod client_growth;
@@ -270,6 +273,7 @@ impl Phase {
             return self.send_on_stream(client_id, now);
         }
         self.transition(client_id, ClientState::Queued);
+        // This may move the client to another connection, so the availability is checked again.
         self.clients.overflow(client_id);
         let Some(client) = self.clients.get_mut(client_id) else {
             return;
@@ -278,7 +282,7 @@ impl Phase {
         if connection.is_available() {
             return self.send_on_stream(client_id, now);
         }
-        // An HTTP/1.1 socket is only finishing its previous exchange.
+        // An HTTP/1.1 socket has no stream limit. It is only finishing its previous exchange, which does not count as a wait.
         let wait = match connection.has_socket() {
             true => connection.max_streams().map(|_| Wait::Stream),
             false => Some(Wait::Connection),
@@ -325,7 +329,7 @@ impl Phase {
     /// otherwise records it.
     fn on_completion(&mut self, mut completion: Completion) {
         let client_id = completion.client;
-        let was_expired = completion.status == 401 && self.on_unauthorized(client_id);
+        let had_expired_credentials = completion.status == 401 && self.on_unauthorized(client_id);
         let Some(client) = self.clients.get_mut(client_id) else {
             return;
         };
@@ -339,6 +343,7 @@ impl Phase {
         if let Some(reflector) = &mut request.reflector {
             reflector.on_exchange_ended(&completion);
         }
+        // Count a held watch that the server ended early and without an error.
         if matches!(client.state, ClientState::Holding(_)) {
             let is_error_event = matches!(completion.end, ExchangeEnd::ErrorEvent(_));
             let reflector = request.reflector.as_ref();
@@ -353,7 +358,7 @@ impl Phase {
                 series.watches_ended += 1;
             }
         }
-        if was_expired || completion.is_unprocessed() && request.resends < MAX_RESENDS {
+        if had_expired_credentials || completion.is_unprocessed() && request.resends < MAX_RESENDS {
             request.resends += 1;
             self.recorder.counters.resent += 1;
             return self.send(client_id, Instant::now());

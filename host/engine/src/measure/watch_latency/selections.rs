@@ -7,7 +7,8 @@ use std::collections::HashMap;
 
 use super::{MAX_TRACKED_WRITES, ReceivedEvent, Write};
 
-/// A healthy watch is taken for stalled with a probability of about e^-20.
+/// The evidence, a negative log-probability, from which a silent watch counts as stalled. A healthy watch reaches it with a
+/// probability of about e^-20.
 const MIN_EVIDENCE: f64 = 20.0;
 /// Selectors with fewer matches are usually silent, and the kubelets of a simulated cluster have thousands of them.
 const MIN_MATCHES: u64 = 5;
@@ -21,12 +22,14 @@ pub(super) struct Selections {
     len: usize,
 }
 
+/// The writes to one target.
 #[derive(Clone, Copy, Debug, Default)]
 struct Writes {
     count: u64,
     highest_version: u64,
 }
 
+/// The targets whose events the watches with one selector have received.
 #[derive(Debug, Default)]
 struct Selection {
     targets: HashMap<u64, Matches>,
@@ -36,6 +39,7 @@ struct Selection {
     last_unknown_exit: u64,
 }
 
+/// The events of one target in one selection.
 #[derive(Debug, Default)]
 struct Matches {
     count: u64,
@@ -126,6 +130,7 @@ impl Selections {
         let Some(selection) = self.selectors.get(&selector) else {
             return 0;
         };
+        // A write to an object in the selection certainly causes an event. The other writes are counted by target.
         let mut certain = 0;
         let mut by_target: HashMap<u64, (u64, u64)> = HashMap::new();
         for (version, target, is_overdue) in undelivered {
@@ -137,6 +142,7 @@ impl Selections {
                 *overdue += u64::from(is_overdue);
             }
         }
+        // Each target is assumed to keep its match rate. If 10 of 40 earlier writes matched, 8 overdue writes lack 2 events.
         let (mut expected, mut total_matches) = (0.0, 0.0);
         for (target, (all, overdue)) in by_target {
             let matches = selection.targets.get(&target);

@@ -35,14 +35,16 @@ impl TrackedWatch {
     pub(crate) fn start(&self, started: WatchProgress) {
         let mut progress = self.progress.borrow_mut();
         if let Some(previous) = &mut *progress {
-            // No end of a watch that is reopened is expected.
+            // A watch that is reopened must last for the whole phase, so no timeout excuses its end.
             previous.timeout = Duration::MAX;
+            // A request with a resource version resumes the watch, so the earlier progress remains valid.
             if started.highest_version > 0 {
                 return;
             }
             // The existing objects replace the events since the previous request, which are lost.
+            let is_cancelled = false;
             self.log
-                .record_watch_end(*previous, started.started_at, false);
+                .record_watch_end(*previous, started.started_at, is_cancelled);
         }
         *progress = Some(started);
     }
@@ -63,12 +65,14 @@ impl TrackedWatch {
         let Some(progress) = progress.as_mut().filter(|progress| progress.is_accountable) else {
             return false;
         };
-        // The slowest writes end last, and the phase waits for them anyway.
+        // At first, every write in the scope is relevant. Later, only a write that is known to match the selector is.
         let is_relevant = if progress.waited < MAX_SELECTOR_WAIT {
             Scope::contains
         } else {
             Scope::selects
         };
+        // Until all shards have published their last writes, the wait is not counted. The slowest writes end last, and the
+        // phase waits for them anyway.
         let Some(is_behind) = last_writes.are_ahead_of(progress, is_relevant) else {
             return true;
         };

@@ -34,7 +34,8 @@ const STATIC_TABLE: [(&str, &str); 61] = [
 
 /// Indices in the static table.
 const AUTHORITY: u32 = 1;
-const METHOD: u32 = 2;
+const METHOD_GET: u32 = 2;
+const METHOD_POST: u32 = 3;
 const PATH: u32 = 4;
 const SCHEME: u32 = 6;
 const STATUS_FIRST: u32 = 8;
@@ -73,12 +74,14 @@ impl RequestHead {
     pub(crate) fn new(origin: &Origin, method: &Method, headers: &HeaderMap) -> Self {
         let mut before_path = Vec::with_capacity(64);
         match method.as_str() {
-            "GET" => put_integer(&mut before_path, 0x80, 7, METHOD),
-            "POST" => put_integer(&mut before_path, 0x80, 7, METHOD + 1),
-            other => put_literal(&mut before_path, NOT_INDEXED, METHOD, other.as_bytes()),
+            "GET" => put_integer(&mut before_path, INDEXED, 7, METHOD_GET),
+            "POST" => put_integer(&mut before_path, INDEXED, 7, METHOD_POST),
+            // A literal takes only the name `:method` from the entry.
+            other => put_literal(&mut before_path, NOT_INDEXED, METHOD_GET, other.as_bytes()),
         }
+        // The entry for `https` follows the entry for `http`.
         let scheme = SCHEME + u32::from(origin.scheme == http::uri::Scheme::HTTPS);
-        put_integer(&mut before_path, 0x80, 7, scheme);
+        put_integer(&mut before_path, INDEXED, 7, scheme);
         let authority = origin.authority.as_str().as_bytes();
         put_literal(&mut before_path, NOT_INDEXED, AUTHORITY, authority);
         let mut after_path = Vec::with_capacity(128);
@@ -136,6 +139,8 @@ impl RequestHead {
     }
 }
 
+/// Marks a field whose name and value are both in a table. The other 7 bits hold the index.
+const INDEXED: u8 = 0x80;
 /// Kinds of literal fields. In both, 4 bits hold the index of the name.
 const NOT_INDEXED: u8 = 0x00;
 const NEVER_INDEXED: u8 = 0x10;
@@ -382,6 +387,7 @@ impl<'a> FieldReader<'a> {
     fn new(block: &'a [u8]) -> Result<Self, MalformedBlock> {
         let mut fields = Self { rest: block };
         while let Some(first) = fields.rest.first() {
+            // A size update starts with the bits 001.
             if first & 0xe0 != 0x20 {
                 break;
             }
@@ -398,7 +404,7 @@ impl<'a> FieldReader<'a> {
         let Some(&first) = self.rest.first() else {
             return Ok(None);
         };
-        if first & 0x80 != 0 {
+        if first & INDEXED != 0 {
             let index = self.read_integer(7)?;
             let (name, value) = static_entry(index)?;
             return Ok(Some(Field {
@@ -406,7 +412,8 @@ impl<'a> FieldReader<'a> {
                 value: HeaderString::Static(index, value),
             }));
         }
-        // The three kinds of literals differ only in how they use the dynamic table.
+        // The three kinds of literals differ only in how they use the dynamic table. A literal that starts with the bits 01
+        // has a 6-bit index. The bits 001 are a size update, which must not follow a field.
         let bits = match first {
             _ if first & 0x40 != 0 => 6,
             _ if first & 0x20 != 0 => return Err(MalformedBlock),

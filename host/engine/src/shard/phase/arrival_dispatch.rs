@@ -1,4 +1,7 @@
 //! Assigns the rate limiter's arrivals to idle clients, and keeps requests prefetched for them.
+//!
+//! The *source* generates the requests, and the *feed* holds those that were prefetched. A source may want the *outcomes* of
+//! earlier requests. In a *replay*, the source also provides the arrival times.
 
 use std::time::{Duration, Instant};
 
@@ -14,6 +17,9 @@ use crate::{
 
 /// A call to the source that takes at most this long does not make a request late.
 const MAX_TIMELY_REFILL: Duration = Duration::from_millis(1);
+
+/// With at most this many prefetched requests, the feed is refilled even if that delays the next release.
+const URGENT_REFILL_LEN: usize = 4;
 
 /// An arrival, with the request to send for it.
 pub(super) struct ClaimedArrival {
@@ -67,7 +73,7 @@ impl Phase {
                 now_ns = self.clock.to_ns(claimed_at);
             }
             // Few requests are prefetched from a source that reacts to outcomes, so clients that become idle together
-            // must fetch more.
+            // must fetch more. Such a refill counts as starvation only if it is slow or yields no request.
             let is_timely = self.feed.wants_outcomes()
                 && !self.feed.is_empty()
                 && self.feed.last_refill_time() < MAX_TIMELY_REFILL;
@@ -108,6 +114,7 @@ impl Phase {
         let now = Instant::now();
         self.pacer.needs_client = self.clients.idle_count() == 0;
         let next_ns = self.rate_limiter.next_release_ns();
+        // The next release matters only if there is both a client and a request for it.
         let next = next_ns
             .filter(|_| !self.pacer.needs_client)
             .filter(|_| !self.feed.is_empty())
@@ -132,7 +139,7 @@ impl Phase {
             // Refill only if there is enough time before the next release; otherwise refill after it.
             let refill_end = now + self.feed.last_refill_time();
             let has_time = next.is_none_or(|next| next <= now || next > refill_end);
-            if !has_time && self.feed.len() > 4 {
+            if !has_time && self.feed.len() > URGENT_REFILL_LEN {
                 return next;
             }
         }
