@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+/// In the order of escalation: no call yet, [`StopSignal::end`], [`StopSignal::stop`] and [`StopSignal::abort`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum StopState {
     Running,
@@ -94,6 +95,7 @@ impl StopSignal {
         });
     }
 
+    /// The receiver also reports a stop that happened before this call.
     pub(crate) fn subscribe(&self) -> watch::Receiver<StopState> {
         let mut receiver = self.state.subscribe();
         if *receiver.borrow() != StopState::Running {

@@ -39,6 +39,8 @@ struct MixEntry {
 struct StartingWatches {
     entry: usize,
     shares: i64,
+    /// At zero or above, the next watch is due, and is picked without a random selection. With 1 of 4 shares, that is
+    /// at least every fourth request.
     /// Grows by `shares` with each request of the mix, and shrinks by the sum of all shares with each watch.
     credit: i64,
 }
@@ -248,6 +250,7 @@ impl Source for Mix {
                 break;
             };
             if !entry.append_next(limit, &mut out, &mut self.is_done)? {
+                // An entry that only holds watches leaves the mix when it ends, and the other entries continue.
                 if self.is_done && entry.holds_watches && self.exclude(index) {
                     self.is_done = false;
                     continue;
@@ -339,6 +342,7 @@ impl Source for Mix {
         if let NextStep::Send { request, .. } = &mut next {
             request.check_limit(1)?;
             request.check_columns(entry.template_count as usize)?;
+            // An empty column stands for template 0, which needs the offset too.
             request.template.resize(request.count as usize, 0);
             for template in &mut request.template {
                 *template += entry.first_template;

@@ -67,6 +67,7 @@ struct Coalescer {
     fast_latency_ns: u64,
     mean_latency_ns: u64,
     responses: u64,
+    /// The configured upper limit of the pause that lets responses accumulate.
     window: Duration,
     next_arrival: Option<Instant>,
     /// False if the next request may be waiting for a response, as in a closed loop.
@@ -117,6 +118,7 @@ impl Coalescer {
         self.trials.on_response();
     }
 
+    /// Takes the reads since the last call, and decides how long the thread sleeps before it parks.
     fn pause(&mut self) -> Option<Duration> {
         let (traffic, reads) = ((self.traffic)(), take_reads());
         self.trials.on_read(reads.total_bytes);
@@ -152,10 +154,11 @@ impl Coalescer {
         until_arrival: Option<Duration>,
     ) -> Option<Duration> {
         let until_arrival = until_arrival.unwrap_or(Duration::MAX);
-        let (latency, limit) = if traffic.only_counts_events {
+        let (latency, max_pause) = if traffic.only_counts_events {
             // The next request shares its connection with the events.
             (Duration::MAX, until_arrival.saturating_sub(CATCH_UP_TIME))
         } else if !traffic.can_delay_reads {
+            // No long pause is allowed, but `slow_responses` still sees the read.
             (Duration::MAX, Duration::ZERO)
         } else if self.responses == 0 {
             // The first responses are still arriving.
@@ -163,7 +166,7 @@ impl Coalescer {
         } else {
             (Duration::from_nanos(self.fast_latency_ns), until_arrival)
         };
-        let pause = self.slow_responses.next(largest_read, latency, limit)?;
+        let pause = self.slow_responses.next(largest_read, latency, max_pause)?;
         // The runtime handles an expired timer before it reads the sockets.
         let read_by = Instant::now() + pause + CATCH_UP_TIME;
         if self.next_timer.is_some_and(|timer| timer < read_by) {

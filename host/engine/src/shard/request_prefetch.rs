@@ -2,6 +2,10 @@
 //!
 //! A source may be a third-party plugin, so everything that it returns is validated before use, and a panic in the
 //! source ends the phase instead of the process.
+//!
+//! The *outcome* of a request is its status, timing and captured values. A source may react to outcomes. A source may
+//! also provide the *arrivals*, the scheduled send times, which a `Replay` stores. A *burst* is a group of arrivals that
+//! are due almost at once.
 
 use std::{
     collections::VecDeque,
@@ -228,7 +232,9 @@ impl Feed {
     pub(crate) fn fetch_first_burst(&mut self) -> Result<Replay, SourceError> {
         let mut replay = Replay::default();
         while self.wants_outcomes
+            // Fetch arrival times if necessary, and stop if the source has none.
             && (!self.needs_times(&replay) || self.schedule(&mut replay)?)
+            // Continue while the next request must already be fetched at the start of the phase.
             && self.fetch_by_ns(&replay) == Some(0)
         {
             self.refill()?;

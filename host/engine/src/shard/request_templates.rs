@@ -28,7 +28,7 @@ use crate::{
 };
 
 pub(crate) struct Templates {
-    /// What each record counts, by its index.
+    /// The series or workflow that each of the recorder's records measures, by the record's index.
     pub(crate) keys: Vec<RecordKey>,
     validated: Vec<ValidatedTemplate>,
     path_prefix_bytes: usize,
@@ -142,6 +142,7 @@ impl Templates {
                     }
                 }
             }
+            // Each request of this template names its own user.
             if template.needs_user && !has_user {
                 headers.remove(kperf_request::IMPERSONATE_USER);
             }

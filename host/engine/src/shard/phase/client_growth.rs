@@ -13,6 +13,7 @@ pub(super) struct ClientGrowth {
     max_clients: usize,
     /// The connections of the pool, followed by those that were opened for this phase.
     connections: Vec<Rc<Connection>>,
+    /// Number of connections that belong to the pool.
     pooled: usize,
     /// `None` if no connections are added.
     clients_per_connection: Option<usize>,

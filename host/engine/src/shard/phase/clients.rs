@@ -192,8 +192,10 @@ impl ClientPool {
         }
     }
 
-    /// Moves a queued client from a connection at its stream limit to another connection. The client waits for a slow
-    /// connection instead, unless connections are added on demand, as client-go adds them.
+    /// Moves a queued client from a connection at its stream limit to another connection.
+    ///
+    /// If the connection is slow, the client stays and waits for it. That exception does not apply if connections are
+    /// added on demand, as in client-go.
     #[cold]
     pub(super) fn overflow(&mut self, index: u32) {
         let client = self.clients.get_mut(index as usize);

@@ -128,6 +128,7 @@ impl Phase {
         {
             return false;
         }
+        // The request may have been sent before the last switch of credentials.
         if self.update_template(client_id) {
             return true;
         }
@@ -137,6 +138,7 @@ impl Phase {
             self.signals.runner.notify_one();
             return true;
         }
+        // No renewal has begun, but one may have finished since the last poll.
         self.update_credentials();
         self.update_template(client_id)
     }

@@ -188,6 +188,7 @@ impl Phase {
         }
         let mut service_ns = request.service_ns(completion);
         let mut response_ns = ended_ns.saturating_sub(request.scheduled_ns);
+        // A timeout counts as at least the deadline. A timeout while waiting to be sent raises only the response time.
         if completion.has_reached_deadline() {
             let deadline_ns = request.deadline.map_or(0, as_ns);
             if !matches!(completion.end, ExchangeEnd::WaitTimeout(_)) {
@@ -211,7 +212,7 @@ impl Phase {
         }
         recorder.counters.abandoned += u64::from(matches!(completion.end, ExchangeEnd::Abandoned));
         let expect = request.template.expect.as_ref();
-        let failure = recorder.record(
+        let error_class = recorder.record(
             series,
             scheduled_ns,
             response_ns,
@@ -219,7 +220,8 @@ impl Phase {
             completion,
             expect,
         );
-        if failure.is_empty() {
+        let is_success = error_class.is_empty();
+        if is_success {
             self.totals
                 .count_success(scheduled_ns, ended_ns, request.trigger());
         } else if let Some(body) = &completion.body
@@ -245,7 +247,7 @@ impl Phase {
             tag: request.fetched.tag,
             template: request.fetched.template,
             status: u32::from(completion.status),
-            failure,
+            failure: error_class,
             service_ns: service_ns.unwrap_or_default(),
             size: completion.bytes,
             captured: &self.captured,
@@ -253,6 +255,7 @@ impl Phase {
         if self.feed.wants_outcomes() {
             let was_pending = self.feed.is_pending();
             self.feed.push_outcome(&outcome);
+            // The source may be waiting for this outcome, or the buffer must be passed to the source.
             if was_pending
                 || self.feed.is_outcome_buffer_full()
                 || self.rate_limiter.needs_replay_times()
@@ -260,6 +263,7 @@ impl Phase {
                 self.signals.pacer.notify_one();
             }
         }
+        // Only the step of a workflow has a continuation.
         request.iteration?;
         self.feed
             .advance(&outcome)

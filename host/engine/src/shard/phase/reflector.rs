@@ -1,8 +1,9 @@
 //! Reopens the watches that are held for a whole phase, as client-go's reflector does (`tools/cache/reflector.go`).
 //!
 //! After a closed connection, a watch resumes from the last resource version that it received. After an error, such as a
-//! silent connection or 410 for an expired version, it backs off and starts again with the existing objects. That stands
-//! for the reflector's list, and needs no further permission. A reopened watch keeps its client, and is no arrival.
+//! silent connection or 410 for an expired version, it backs off and opens a watch that starts with the existing objects.
+//! Such a watch replaces the reflector's LIST, and needs no further permission. A reopened watch keeps its client, and
+//! does not count as an arrival (a scheduled request).
 
 use std::{
     io::ErrorKind,
@@ -46,6 +47,7 @@ pub(super) struct Reflector {
     is_reopened: bool,
     /// The length of the latest backoff without jitter, and when the backoff last had its initial length.
     backoff: Option<(Duration, Instant)>,
+    /// True once the server has accepted an attempt before the phase was cut off.
     has_opened: bool,
     /// Set from the end of an accepted watch, or the start of a failed attempt, until the server accepts the next one.
     closed_at: Option<Instant>,
@@ -108,7 +110,8 @@ impl Reflector {
         self.is_reopened = true;
         let has_lasted = age >= Some(MIN_HEALTHY_AGE);
         self.expects_initial_end |= events.is_some_and(WatchScanner::is_initial_end);
-        // The existing objects have no order, so a resumed watch would skip those that were cut off.
+        // The existing objects arrive as additions, not ordered by version, so a resumed watch would skip those that were
+        // cut off. They may be incomplete if their closing bookmark is missing, or the watch ended mid-event or early.
         let may_lack_objects = events.is_some_and(|events| {
             self.is_listing
                 && events.has_only_additions()

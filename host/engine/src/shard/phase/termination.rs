@@ -67,6 +67,7 @@ impl Phase {
         self.release_overdue();
         self.lifecycle.cut_off(Cutoff::DurationElapsed);
         self.end();
+        // A timer that expires now closes the watch.
         for (client_id, client) in (0..).zip(self.clients.iter()) {
             if client.state.is_watching() {
                 self.timers.set(client_id, Some(Instant::now()));

@@ -34,6 +34,7 @@ impl Phase {
             .request
             .as_ref()
             .and_then(ActiveRequest::hold_duration);
+        // `transition` returns the previous state. The step through `Idle` moves the stream out of `Sent`.
         if let Some(hold) = duration
             && let ClientState::Sent(stream) = self.transition(client_id, ClientState::Idle)
         {
@@ -129,6 +130,7 @@ impl Phase {
         let now = Instant::now();
         while let Some(client_id) = self.timers.pop_expired(now) {
             let Some(client) = self.clients.get_mut(client_id) else {
+                // The only timer without a client is `DRAIN_TIMER`, the end of the drain period.
                 self.abandon_in_flight(now);
                 continue;
             };
@@ -180,6 +182,7 @@ impl Phase {
             ClientState::AwaitingRetry { completion, .. } => self.finish(client_id, completion),
             ClientState::Thinking { .. } => self.skip_step(client_id),
             ClientState::AwaitingReopen => self.skip_reopen(client_id),
+            // The client was in none of these waits, so its state is restored.
             other => {
                 self.transition(client_id, other);
             }

@@ -23,7 +23,7 @@ const GRACE_NS: u64 = 30_000_000_000;
 /// One run through the steps of a workflow.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Iteration {
-    /// Index of the workflow's record.
+    /// Index of the workflow's measurements in `recorder.series`.
     record: usize,
     /// The start of the response time.
     scheduled_ns: u64,
@@ -51,7 +51,8 @@ impl Phase {
         }
     }
 
-    /// Sends the next step, or ends the iteration and claims the next arrival. `completion` is that of the previous step.
+    /// Sends the next step, or ends the iteration and claims the next arrival. `completion` and the duration `step_ns`
+    /// are those of the previous step.
     pub(super) fn continue_iteration(
         &mut self,
         client_id: u32,

@@ -7,7 +7,8 @@
 
 use std::{mem, time::Duration};
 
-/// Periods consist of rounds. A round ends after one response for each request in flight, but at least this many.
+/// The length of a stage is counted in rounds. A round ends after one response for each request in flight, but at least
+/// this many.
 const MIN_ROUND_RESPONSES: u64 = 16;
 /// A round also ends after this many waits, because a large response needs many reads.
 const MAX_ROUND_WAITS: u64 = 64;
@@ -102,8 +103,11 @@ pub(super) struct Trials {
     stage: Stage,
     period: Period,
     period_start: Option<Clocks>,
+    /// The length of the gap before the next trial.
     gap_rounds: u64,
+    /// The mean effect of recent trials. It determines the current choice.
     estimate: Effect,
+    /// Number of trials in `estimate`, at most `SMOOTHING`.
     count: u32,
 }
 
