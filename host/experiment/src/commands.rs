@@ -136,6 +136,7 @@ impl Commands {
                 anyhow!("the `{key}` command {program} {error:#}; its output is in {log}")
             })
         });
+        // The iterator runs the commands lazily, and `collect` stops at the first failure.
         let result = results.by_ref().collect();
         if stage == Stage::After {
             results.for_each(drop);
@@ -152,7 +153,8 @@ impl Commands {
         log.take(MAX_TAIL_BYTES).read_to_end(&mut bytes)?;
         let text = String::from_utf8_lossy(&bytes);
         // A partial line may have lost the name by which a secret is recognised.
-        let lines = text.split(['\n', '\r']).skip(usize::from(offset > start));
+        let partial_lines = usize::from(offset > start);
+        let lines = text.split(['\n', '\r']).skip(partial_lines);
         let mut lines: Vec<&str> = lines.filter(|line| !line.trim().is_empty()).collect();
         Ok(lines
             .split_off(lines.len().saturating_sub(MAX_TAIL_LINES))
@@ -189,6 +191,7 @@ impl Commands {
                 ensure!(status.success(), "failed ({status})");
                 return Ok(());
             }
+            // `after` restores the target, so only an abort interrupts it.
             () = stop.stopped(), if stage == Stage::Before => anyhow!("was interrupted"),
             () = stop.aborted() => anyhow!("was interrupted"),
             () = tokio::time::sleep(self.timeout) => anyhow!("did not end within {:?} (`commandTimeout`)", self.timeout),

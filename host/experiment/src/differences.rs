@@ -1,4 +1,6 @@
 //! Finds varied names and values that change nothing.
+//!
+//! A *factor* is a varied name, a *level* one of its values, and a *variant* one combination of levels.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,6 +43,7 @@ struct EnvironmentUses(BTreeSet<String>);
 
 impl EnvironmentUses {
     fn new(variants: &[Variant]) -> Self {
+        // Any word of a command, and its program in `PATH`, may be a script. Every such file that exists is searched.
         let (mut texts, mut scripts) = (BTreeSet::new(), BTreeSet::<PathBuf>::new());
         let search_path = env::var_os("PATH").unwrap_or_default();
         for command in variants.iter().flat_map(Variant::commands) {
@@ -66,7 +69,7 @@ impl EnvironmentUses {
         Self(names.map(str::to_owned).collect())
     }
 
-    /// A script that has only the prefix computes the names.
+    /// A script that has the bare prefix, as in `KPERF_VAR_$name`, computes the names, so it may read any variable.
     fn contains(&self, name: &str) -> bool {
         self.0.contains(&environment_name(name)) || self.0.contains(VARIABLE_PREFIX)
     }
@@ -141,7 +144,7 @@ impl Experiment<'_> {
             .into_iter()
             .filter(|(name, _)| !environment.contains(name))
             .map(|(name, warning)| {
-                warning.with_message(format!("{warning}{}", self.environment_exception(&name)))
+                warning.with_message(format!("{warning}{}", self.environment_advice(&name)))
             })
             .collect()
     }
@@ -163,9 +166,9 @@ impl Experiment<'_> {
         })?;
         let name = &factor.name;
         if equal.len() == factor.levels.len() {
-            let exception = self.environment_exception(name);
+            let advice = self.environment_advice(name);
             return Some(format!(
-                "{origin}: `{name}` changes nothing: all its values give the same test; check the values, and where they are used{exception}"
+                "{origin}: `{name}` changes nothing: all its values give the same test; check the values, and where they are used{advice}"
             ));
         }
         let (first, second) = (equal[0], equal[1]);
@@ -207,7 +210,7 @@ impl Experiment<'_> {
                     "the variable takes precedence over the flag --{flag}, so refer to it or remove it"
                 ),
                 Some(closest) => format!("did you mean `{closest}`?"),
-                None => format!("check its spelling{}", self.environment_exception(&name)),
+                None => format!("check its spelling{}", self.environment_advice(&name)),
             };
             Some(format!(
                 "{origin}: no file of the workload uses `{name}`; {advice}"
@@ -258,8 +261,8 @@ impl Experiment<'_> {
         names
     }
 
-    /// A program may read its environment in a file that no command names.
-    fn environment_exception(&self, name: &str) -> String {
+    /// Returns advice to append to a warning: a program may read the variable in a file that no command names.
+    fn environment_advice(&self, name: &str) -> String {
         match self.programs.is_empty() {
             true => String::new(),
             false => format!(

@@ -1,4 +1,7 @@
-//! Executes the runs of an experiment. The journal records each obligation before it arises, so that `--resume` can meet it.
+//! Executes the runs of an experiment.
+//!
+//! A run may leave work behind: its cleanup, its `after` commands and its export. The journal records such work as pending,
+//! so that `--resume` can finish it. A *gate* is an experiment with a tolerance, and may repeat until it has decided.
 
 use std::{
     collections::BTreeSet,
@@ -55,6 +58,13 @@ const LOGS_DIRECTORY: &str = "logs";
 /// How long a run without `before` waits for a server that the previous run may have brought down.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// How a failure of the `after` commands is handled.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AfterFailure {
+    Fail,
+    Warn,
+}
+
 pub(super) struct Execution<'a> {
     invocation: &'a Invocation,
     experiment: &'a Experiment<'a>,
@@ -65,7 +75,7 @@ pub(super) struct Execution<'a> {
     expected_targets: Option<String>,
     /// The outputs that receive each run.
     run_outputs: Vec<ExportTarget>,
-    /// One answer applies to all later runs.
+    /// The user's confirmation of the target. Once it is given, it applies to all later runs.
     consent: Arc<Mutex<Consent>>,
     live: &'a LiveView,
 }
@@ -118,6 +128,7 @@ impl<'a> Execution<'a> {
 
     /// Executes each run that has no complete report, and the repetitions that a gate needs. An error ends the experiment.
     pub(super) fn run_all(&mut self) -> Result<(), ExitError> {
+        // Starts the signal listener. `check_interrupt` polls for a shutdown, so the returned signal is not needed.
         signals::new_stop(self.invocation);
 
         let directory = Arc::clone(&self.directory);
@@ -226,17 +237,21 @@ impl<'a> Execution<'a> {
     fn execute(&mut self, index: usize) -> Result<(), ExitError> {
         self.check_target(index)?;
         let prepared = self.prepare_target(index);
-        let is_prepared = prepared.is_ok();
+        // `after` may be unable to undo a `before` that failed.
+        let on_failure = match prepared {
+            Ok(_) => AfterFailure::Fail,
+            Err(_) => AfterFailure::Warn,
+        };
+        // The preparation may take long, so the target is checked again.
         let result = self.check_target(index).and_then(|()| match prepared {
             Ok(request) => self.measure(index, request),
             Err(error) => self.record_failure(index, &error),
         });
-        // `after` may be unable to undo a `before` that failed.
-        let restored = self.restore_target(index, is_prepared);
+        let restored = self.restore_target(index, on_failure);
         result.and(restored)
     }
 
-    /// Meets the obligations of a run that was killed, or whose cleanup failed.
+    /// Finishes the pending cleanup and `after` commands of a run that was killed, or whose cleanup failed.
     fn recover(&mut self, index: usize) -> Result<(), ExitError> {
         let variant = self.planned(index).0;
         if let Some(id) = self.directory.state(index).pending_cleanup {
@@ -248,13 +263,13 @@ impl<'a> Execution<'a> {
                 .as_ref()
                 .is_ok_and(|request| readiness::probe(request, variant).is_ok())
             {
-                self.restore_target(index, false)?;
+                self.restore_target(index, AfterFailure::Warn)?;
                 request = self.prepare_target(index);
             }
             let deleted = request.and_then(|request| self.delete_leftovers(index, &request));
-            return deleted.and(self.restore_target(index, false));
+            return deleted.and(self.restore_target(index, AfterFailure::Warn));
         }
-        self.restore_target(index, false)
+        self.restore_target(index, AfterFailure::Warn)
     }
 
     /// Runs `before`, and waits for the target.
@@ -275,7 +290,7 @@ impl<'a> Execution<'a> {
     }
 
     /// Runs `after`, if it is pending.
-    fn restore_target(&mut self, index: usize, must_succeed: bool) -> Result<(), ExitError> {
+    fn restore_target(&mut self, index: usize, on_failure: AfterFailure) -> Result<(), ExitError> {
         if !self.directory.state(index).pending_after {
             return Ok(());
         }
@@ -284,7 +299,9 @@ impl<'a> Execution<'a> {
                 .warn("skipping `after`, because the target has changed")
         })?;
         match self.run_commands(index, Stage::After) {
-            Err(error) if !must_succeed && !self.invocation.shutdown.is_requested() => {
+            Err(error)
+                if on_failure == AfterFailure::Warn && !self.invocation.shutdown.is_requested() =>
+            {
                 self.live.warn(error)
             }
             result => result?,
@@ -418,7 +435,8 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Errors are only a column of a table that compares variants, and that has no criterion to pass.
+    /// True if failed requests are only a column of the table, and do not fail the run: variants are compared, and there
+    /// is neither a tolerance nor a threshold.
     fn only_reports_errors(&self, job: &Job) -> bool {
         let Experiment { factors, table, .. } = self.experiment;
         !factors.is_empty() && table.tolerances.is_empty() && job.thresholds.is_empty()

@@ -54,7 +54,7 @@ impl Inputs {
         );
         let all_commands = experiment.variants.iter().flat_map(Variant::commands);
         files.extend(all_commands.filter_map(commands::local_path));
-        // Commands may generate the other files.
+        // Without commands, all files are watched. Otherwise only the input files are, because commands may generate the others.
         if experiment.programs.is_empty() {
             watched.clone_from(&files);
         }
@@ -66,7 +66,7 @@ impl Inputs {
                 .iter()
                 .map(|name| plugin_digest(name, &loader)),
         );
-        // Commands may install plugins. A command fetches each reference only once.
+        // `before` and `after` may install plugins. A registry reference cannot change, because this process fetches it only once.
         watched_plugins
             .retain(|name| experiment.programs.is_empty() && !plugins::is_reference(name));
         for (flag, values) in experiment.command_line.given_flags() {
@@ -74,7 +74,7 @@ impl Inputs {
                 digests.insert(format!("--{flag}"), fingerprint(&values.join("\n")));
             }
         }
-        // These include the flags of a scenario.
+        // The values of `--set` include the flags of a benchmark that `bench` runs.
         for item in &base.parameters.sets.0 {
             digests.insert(
                 format!("--set {}", item.path.join(".")),

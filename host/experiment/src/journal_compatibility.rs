@@ -13,7 +13,8 @@ use super::{
     journal::{Factor, PlannedRun, TableOptions},
 };
 
-/// The journals of earlier releases record the parsed value of a level, such as `true` for `True`.
+/// Gives the levels (the varied values) of `runs` the spelling that the journal has. The journals of earlier releases
+/// record the parsed value of a level, such as `true` for `True`.
 pub(super) fn adopt_recorded_levels(
     experiment: &Experiment<'_>,
     recorded: &[Factor],
@@ -65,6 +66,7 @@ pub(super) fn changed_variable_warnings(
             key.strip_prefix(VARIABLE_PREFIX)?,
             stored.environment.get(key)?,
         );
+        // Either side may have only the hash of the value.
         let is_same = before == now || fingerprint(before) == *now || fingerprint(now) == *before;
         (!is_same).then(|| format!(
             "the variable `{name}` had another value or spelling in the stored runs, such as 1.3 for 1.30; \

@@ -17,7 +17,7 @@ use super::{
 impl Experiment<'_> {
     pub(super) fn likely_mistakes(&self) -> Vec<Warning> {
         let (mut warnings, mut ignored) = (self.split_numbers(), Vec::new());
-        // An unset shell variable leaves such a comma.
+        // An unset shell variable leaves a trailing comma, as in `--vary a=1,$B`.
         let flags = self.command_line.given_flags().remove("vary");
         for text in flags.iter().flatten().filter(|text| text.ends_with(',')) {
             let (name, _) = text.split_once('=').unwrap_or_default();
@@ -126,7 +126,7 @@ fn missing_shell(command: &CommandSpec) -> Option<String> {
     let is_operator = |(previous, word): &(&String, &String)| {
         !previous.starts_with('-') && matches!(word.as_str(), "&&" | "||" | "|" | ">" | ">>")
     };
-    // `--before` rejects an operator that is not in quotes.
+    // Only a command from a file (with a location) is checked: `--before` itself rejects an operator that is not in quotes.
     let operator = zip(&command.words, command.words.iter().skip(1))
         .find(is_operator)
         .filter(|_| command.location.is_some())
@@ -143,7 +143,7 @@ fn missing_shell(command: &CommandSpec) -> Option<String> {
     ))
 }
 
-/// Finds a number that its thousands separator has split into two values.
+/// Finds a number that its thousands separator has split into two values, as in `1,000`. `100,200` is no such number.
 fn split_number(factor: &Factor) -> Option<String> {
     let digits = |text: &str| match text.bytes().all(|byte| byte.is_ascii_digit()) {
         true => text.len(),

@@ -27,7 +27,7 @@ use serde_json::{Map, Value};
 const PLACEHOLDER: &str = "[redacted]";
 const ALLOW_TOKEN: &str = "--allow-token";
 const MAX_LEVEL_CHARS: usize = 80;
-/// A shorter value is a part of too many other words.
+/// Values of at least this length are hidden even inside other words. A shorter value is a part of too many words.
 const MIN_EMBEDDED_BYTES: usize = 4;
 /// These keys identify an object or an entry, even in a part of the file that may have credentials.
 const IDENTIFYING_KEYS: [&str; 7] = [
@@ -91,7 +91,8 @@ impl Redactor {
         }
     }
 
-    /// Formats a command for a dry run. Only the command of a file has its arguments, because somebody else may have written it.
+    /// Formats a command for a dry run. Only a command from a file is shown with its arguments, because somebody else
+    /// may have written it.
     pub(super) fn preview(&self, command: &CommandSpec, values: &Map<String, Value>) -> String {
         match command.location {
             Some(_) => self.command(&command.words, values),
@@ -128,6 +129,7 @@ impl Redactor {
             }
         }
         secrets.extend(argument_values(command).map(str::to_owned));
+        // Whatever is redacted in an argument, such as the value of `password=VALUE`, is hidden in the output too.
         for (word, shown) in zip(&command.words, redact_words(&command.words)) {
             let hidden = shown
                 .strip_suffix(PLACEHOLDER)
@@ -164,6 +166,7 @@ impl Redactor {
             .collect()
     }
 
+    /// Returns the command line of this process, without `--resume` and without possible secrets.
     pub(super) fn command_line(&self) -> String {
         let mut words = vec!["kperf-host".to_owned()];
         for word in std::env::args_os()
@@ -171,22 +174,23 @@ impl Redactor {
             .filter(|word| word != "--resume")
         {
             let word = word.to_string_lossy();
+            // The flag is either in this word (`--set=a=1`) or the previous word (`--set a=1`).
             let (flag, setting) = match word.split_once('=') {
                 Some(parts) if word.starts_with("--") => parts,
                 _ => (words.last().map_or("", String::as_str), &*word),
             };
             let (name, text) = setting.split_once('=').unwrap_or_default();
-            let replace =
+            let replace_suffix =
                 |end: &str, shown: &str| word[..word.len() - end.len()].to_owned() + shown;
             let shown = match flag {
                 "--before" | "--after" => {
                     let command = shlex::split(setting).unwrap_or_default();
-                    replace(setting, &without_arguments(&command))
+                    replace_suffix(setting, &without_arguments(&command))
                 }
                 "--set" | "--output-set" if !self.is_public(name, text) => {
-                    replace(text, PLACEHOLDER)
+                    replace_suffix(text, PLACEHOLDER)
                 }
-                "--vary" if self.hides_level(name, text) => replace(text, PLACEHOLDER),
+                "--vary" if self.hides_level(name, text) => replace_suffix(text, PLACEHOLDER),
                 _ => word.to_string(),
             };
             words.push(shown);
@@ -216,7 +220,7 @@ impl Redactor {
         }
     }
 
-    /// Comments are omitted, because they may have secrets too.
+    /// Returns the file as YAML without possible secrets. Comments are omitted, because they may have secrets too.
     pub(super) fn file_text(&self) -> Option<String> {
         let mut file = self.file.as_mapping()?.clone();
         for (key, value) in file.iter_mut() {
@@ -245,13 +249,14 @@ impl Redactor {
 
     fn redact(&self, value: &mut Yaml, sensitivity: Sensitivity) {
         match value {
-            Yaml::String(text) if is_reference(text) => {}
+            Yaml::String(text) if is_variable_reference(text) => {}
             Yaml::String(text) if sensitivity == Sensitivity::None && !text.contains('\n') => {
                 *text = redact_text(text)
             }
             Yaml::Number(_) | Yaml::NonFinite(_) if sensitivity < Sensitivity::Secret => {}
             Yaml::Null | Yaml::Bool(_) => {}
             Yaml::Sequence(items) => {
+                // The item after a flag such as `--token` is its value.
                 let mut next = sensitivity;
                 for item in items {
                     self.redact(item, next);
@@ -358,7 +363,7 @@ fn hide(text: String, secrets: &[String]) -> String {
         .fold(text, |text, secret| text.replace(secret, PLACEHOLDER))
 }
 
-fn is_reference(text: &str) -> bool {
+fn is_variable_reference(text: &str) -> bool {
     matches!(
         kperf_variables::tokens(text, |_| false)[..],
         [kperf_variables::Token::Variable(_)]
@@ -401,7 +406,7 @@ fn redact_words(words: &[impl AsRef<str>]) -> Vec<String> {
 fn redact_text(text: &str) -> String {
     let mut separators = text.match_indices(['=', ':']).map(|(position, _)| position);
     match separators.find(|&end| names_credential(text[..end].trim_end_matches('"'))) {
-        Some(end) if !is_reference(&text[end + 1..]) => {
+        Some(end) if !is_variable_reference(&text[end + 1..]) => {
             redact_text(&text[..end]) + &text[end..=end] + PLACEHOLDER
         }
         _ if text.contains(' ') => redact_words(&text.split(' ').collect::<Vec<_>>()).join(" "),

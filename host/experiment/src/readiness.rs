@@ -81,6 +81,7 @@ pub(super) fn probe(request: &RunRequest, variant: &Variant) -> Result<(), ExitE
     match runtime.block_on(cluster.get_path("/readyz", 1 << 20)) {
         // Some proxies deny the path, or do not forward it.
         Err(failure) if matches!(failure.status, 403 | 404) => Ok(()),
+        // Status 0 means that there was no response.
         Err(failure) if matches!(failure.status, 0 | 401) || !variant.before.is_empty() => {
             Err(anyhow!("{} is not ready: {failure}", resolved.description)).or_exit(Exit::Target)
         }

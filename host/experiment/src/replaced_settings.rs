@@ -17,7 +17,10 @@ const FLAG_NAMES: [(&str, &str); 2] =
     [("columns", "column"), ("commandTimeout", "command-timeout")];
 
 impl Experiment<'_> {
-    /// A flag or `--set` pins a factor of the file to its own value, so it is not replaced.
+    /// Records the settings of the command line, and then the varied values, so that `Settings` finds the replaced ones.
+    /// Each kind of setting has its own names: `rate`, `--rate`, `--label rate` and `experiment.repeat`.
+    ///
+    /// If the file varies a name that a flag or `--set` also sets, the name is pinned to that value, so nothing is replaced.
     pub(super) fn replaced_settings(&self) -> Vec<Warning> {
         let mut settings = Settings::default();
         let mut record = |origin, name: String, text: String| {
@@ -83,11 +86,14 @@ impl Experiment<'_> {
                 add(format!("--{flag}"), text);
             }
             for item in &variant.overrides {
-                let mut variants = self.variants.iter();
-                if variants.all(|other| other.overrides.iter().any(|other| other.path == item.path))
-                {
+                let is_set_by_all_variants = self
+                    .variants
+                    .iter()
+                    .all(|other| other.overrides.iter().any(|other| other.path == item.path));
+                if is_set_by_all_variants {
                     add(item.name(), &item.text());
                 }
+                // For a benchmark, a load flag sets a key of its configuration, so varying the key replaces the flag.
                 let mut flags = self.base.load.benchmark_keys.0.iter();
                 if let Some(flag) =
                     flags.find(|flag| flag.path == item.path && !self.outline.is_load)

@@ -67,6 +67,7 @@ impl ResultsDirectory {
             .as_ref()
             .map_or(0, |progress| progress.states.len());
         let variants = experiment.variants.len();
+        // A gate that repeats until it has decided keeps its recorded repetitions, and may add more.
         let (repeat, max_repeat) = match experiment.table.is_sequential {
             true => {
                 let repeat = experiment.repeat.max(recorded_runs.div_ceil(variants));

@@ -1,4 +1,7 @@
 //! Builds the table of an experiment from stored reports, which it reads one at a time.
+//!
+//! A *factor* is a varied name, and a *level* one of its values. Each row is a *variant*: one combination of levels. A
+//! *gate* is an experiment with a tolerance. `by` has the names of the factors that distinguish the rows.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -104,25 +107,31 @@ pub fn tabulate(
     by: &[String],
     options: &TableOptions,
 ) -> Result<Report, ExitError> {
-    Ok(evaluate(paths, by, options)?.0)
+    Ok(evaluate(paths, by, options)?.report)
 }
 
 /// True if the gate of the experiment in `directory` has not decided, and more repetitions can change that.
 pub(super) fn needs_more_runs(directory: &Path, options: &TableOptions) -> bool {
     // The final table reports any error.
     evaluate(&[directory.to_owned()], &[], options)
-        .is_ok_and(|(_, needs_more_runs)| needs_more_runs)
+        .is_ok_and(|evaluation| evaluation.needs_more_runs)
+}
+
+struct Evaluation {
+    report: Report,
+    needs_more_runs: bool,
 }
 
 fn evaluate(
     paths: &[PathBuf],
     by: &[String],
     options: &TableOptions,
-) -> Result<(Report, bool), ExitError> {
+) -> Result<Evaluation, ExitError> {
     let journals: Result<Vec<_>, _> = paths.iter().map(|path| Progress::read(path)).collect();
     let journals = journals.or_exit(Exit::Usage)?;
     let header = journals.iter().flatten().next().map(|first| &first.header);
     let mut defaults = header.map(|first| first.table.clone()).unwrap_or_default();
+    // The journal's baseline does not apply if `by` omits its factor.
     defaults.baseline.take_if(|baseline| {
         !by.is_empty()
             && !by
@@ -159,6 +168,7 @@ fn evaluate(
         ..Reader::default()
     };
     reader.read(paths, &journals)?;
+    // If a later run has added a default column, the earlier runs lack its values, so all runs are read again.
     if reader.builder.clear_if_incomplete() {
         reader.runs.clear();
         reader.unreadable.clear();
@@ -184,9 +194,11 @@ pub fn read_run(path: &Path) -> anyhow::Result<Option<Box<Report>>> {
 struct Reader {
     by: Vec<String>,
     builder: TableBuilder,
+    /// The ID and the start time of each run so far, to skip duplicates.
     runs: BTreeSet<(String, u64)>,
     /// The settings of the first run of each variant.
     settings: BTreeMap<Vec<String>, Labels>,
+    /// The names of the settings that differ between the runs of one variant.
     mixed_settings: BTreeSet<String>,
     known_names: BTreeSet<String>,
     /// The normalised names of the recorded settings, without labels.
@@ -200,6 +212,7 @@ struct Reader {
     descriptions: BTreeSet<String>,
     /// The entries of any run's environment that qualify all results.
     caveats: Labels,
+    /// True if all runs belong to one experiment, which alternates between its variants.
     is_interleaved: bool,
     unreadable: Vec<Finding>,
     /// The exit code of each run that ended in an error.
@@ -281,6 +294,7 @@ impl Reader {
         let entries: Vec<_> = planned.iter().chain(labels).chain(&settings).collect();
         self.known_names
             .extend(entries.iter().map(|(name, _)| (*name).clone()));
+        // An exact name takes precedence over another spelling of it.
         let level = |name: &String| {
             let similar = entries
                 .iter()
@@ -394,15 +408,11 @@ impl Reader {
         })
     }
 
-    fn finish(
-        self,
-        header: Option<&Header>,
-        options: &TableOptions,
-    ) -> anyhow::Result<(Report, bool)> {
-        let cause = self.unreadable.first().map_or("", |first| &first.message);
+    fn finish(self, header: Option<&Header>, options: &TableOptions) -> anyhow::Result<Evaluation> {
+        let first_read_error = self.unreadable.first().map_or("", |first| &first.message);
         ensure!(
             header.is_some() || !self.runs.is_empty(),
-            "no file is the report of a run. {cause}"
+            "no file is the report of a run. {first_read_error}"
         );
         let mut findings = self.unreadable.clone();
         findings.extend(self.builder.unused_tolerance_findings());
@@ -422,7 +432,7 @@ impl Reader {
             }
             let planned =
                 header.and_then(|header| header.factors.iter().find(|factor| factor.name == *name));
-            // In natural order, `new` would be the baseline of `old`, and a regression would pass.
+            // Without a planned order, the levels are sorted: `new` would be the baseline of `old`, and a regression would pass.
             ensure!(
                 planned.is_some() || options.baseline.is_some() || options.tolerances.is_empty(),
                 "--tolerance needs the variant to compare with: add --baseline {name}=VALUE"
@@ -450,7 +460,7 @@ impl Reader {
             options.fail_on_inconclusive != Some(false),
         );
         findings.splice(..0, self.metric_names.empty_column_findings(&table));
-        if !cause.is_empty() && answer.outcome() != Some(Outcome::Failed) {
+        if !first_read_error.is_empty() && answer.outcome() != Some(Outcome::Failed) {
             answer = Answer::new(Outcome::Inconclusive, "not every report is readable");
         }
         if let Some(exit) = self.errors.iter().copied().reduce(Exit::combine) {
@@ -505,7 +515,10 @@ impl Reader {
             findings,
             ..report_builder::build(&metadata, &[], results)
         };
-        Ok((report, needs_more_runs))
+        Ok(Evaluation {
+            report,
+            needs_more_runs,
+        })
     }
 }
 

@@ -1,4 +1,7 @@
 //! Combines the levels of all factors into variants, and applies a variant to the command line's request.
+//!
+//! A *factor* is a varied name, and a *level* one of its values. A level has *settings*: the variables, keys and flags
+//! that it sets. A plain level sets only its factor. A *named* level, such as `large`, may set several other names.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -116,6 +119,7 @@ pub(super) fn apply_flags(
         };
         if let Some(levels) = levels {
             select_levels(factor, levels)?;
+            // The file's baseline no longer applies if the command line has removed its level.
             spec.baseline.take_if(|baseline| {
                 let level = baseline.strip_prefix(&format!("{}=", factor.name));
                 level.is_some_and(|label| factor.levels.iter().all(|level| level.label != label))
@@ -215,6 +219,7 @@ pub(super) fn expand(
             values: variables.clone(),
             ..Variant::default()
         };
+        // `index` has one digit for each factor. With 2 and 3 levels, the strides are 3 and 1, and index 4 selects level 1 of both.
         let (mut stride, mut parts) = (count, Vec::new());
         let mut settings = Vec::new();
         for (factor, shown) in spec.factors.iter().zip(&factors) {
@@ -249,6 +254,7 @@ fn render(
 ) -> anyhow::Result<()> {
     let defaults = Value::from(defaults.clone());
     let mut ordered = Vec::from_iter(settings);
+    // Templates come last, so that they see the values of all plain settings.
     ordered.sort_by_key(|(_, setting)| setting.is_template());
     let mut used = BTreeSet::new();
     for (factor, setting) in ordered {
@@ -366,6 +372,8 @@ impl Scope<'_> {
         names(factor).len() == 1 && !is_only_argument
     }
 
+    /// Adds a setting as a flag, as a value for the commands only, or as an override. A variable or a key of the plugin
+    /// takes precedence over a flag of the same name.
     fn add_setting(
         &self,
         factor: &FactorSpec,
@@ -423,7 +431,8 @@ impl Experiment<'_> {
         if !format_detection::has_top_level_key(profile, experiment::KEY, loader) {
             return Ok(Vec::new());
         }
-        let mut file = ExperimentFile::read(profile, &Overrides::default(), true)?;
+        let is_lenient = true;
+        let mut file = ExperimentFile::read(profile, &Overrides::default(), is_lenient)?;
         let spec = file.spec.take().unwrap_or_default();
         let outline = Outline {
             is_load: true,
