@@ -91,6 +91,7 @@ fn resolve_users(batch: &mut Batch, templates: &[Template]) -> Result<(), Malfor
         match (template, users.next().filter(|user| !user.is_empty())) {
             (None, None) => {}
             (Some(template), Some(user)) if !user.as_bytes().trim_ascii().is_empty() => {
+                // The template's user takes precedence. An empty value means that the request sets no header.
                 if template.headers.contains_key(IMPERSONATE_USER) {
                     *user = HeaderValue::from_static("");
                 }
@@ -144,6 +145,7 @@ pub(crate) fn next_step_from_wit(
     Ok(NextStep::Send { request, delay })
 }
 
+/// Validates an optional column (a deadline, a hold time or a header for each request), and adds it to the batch.
 fn add_extra_column(
     batch: &mut Batch,
     column: Column,
@@ -191,6 +193,7 @@ fn add_extra_column(
     if batch.headers.iter().any(|existing| existing.name == name) {
         return invalid("appears more than once".to_owned());
     }
+    // `text` has the header values of all requests in a row, and `numbers` has their lengths.
     let text = Bytes::from(column.text);
     let mut start = 0_usize;
     let mut values = Vec::with_capacity(column_len);
