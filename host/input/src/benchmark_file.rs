@@ -1,4 +1,7 @@
 //! Splits the file of a benchmark into the common keys and the plugin's own configuration.
+//!
+//! The *common keys*, such as `variables`, `setup` and `thresholds`, are read by the host. A plugin opts in to all of them
+//! with `x-common-keys` in its manifest.
 
 use std::{collections::BTreeSet, path::Path};
 
@@ -162,6 +165,7 @@ fn split_host_keys(
     Ok(file)
 }
 
+/// For a plugin with `x-common-keys`: applies the overrides, substitutes the variables, and splits off all common keys.
 fn split_all_keys(
     mut document: Document,
     plugin: &Plugin,
@@ -175,7 +179,7 @@ fn split_all_keys(
         .into_iter()
         .flatten()
         .map(|(key, _)| key.as_str());
-    // The name of a variable follows the rule for collisions.
+    // An override of a hidden key goes to the plugin after the split, unless a declared variable has that name.
     let is_variable = |name: &str| document.value["variables"].get(name).is_some();
     let (hidden, overrides) = (overrides.0.iter().cloned())
         .partition(|item| is_hidden_by_common_key(schema, item.key()) && !is_variable(item.key()));
@@ -188,6 +192,7 @@ fn split_all_keys(
     let written = document.to_json().map_err(ProfileError::from)?;
     let mut variables = format.resolve(&mut document, overrides)?;
     let source = Source {
+        // `variables.file` is null if there are neither variables nor overrides.
         file: if variables.file.is_null() {
             &written
         } else {
@@ -198,6 +203,7 @@ fn split_all_keys(
     let variants = format
         .resolve_variants(opt_in, &source, &document, overrides)
         .map_err(ProfileError::from)?;
+    // An undeclared variable is valid if the file, or a manifest file that it names, uses the variable.
     variables.check_undeclared(|name, values| {
         let entries = document.value["setup"].as_sequence().into_iter().flatten();
         let own_paths = opt_in.manifest_files.keys().flat_map(|key| {

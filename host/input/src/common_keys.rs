@@ -111,8 +111,8 @@ impl CommonKeys {
         report_facts::describe(&file, &self.variables)
     }
 
-    /// A password may contain `$NAME` by accident, unlike a reference with braces or at its start. The warnings name no
-    /// part of the value.
+    /// Warns about each credential that substitution has changed, perhaps by accident, as in `pa$word`. `${word}`, and a
+    /// reference at the start of the value, count as intended. The warnings quote no part of the value.
     pub fn expanded_credential_warnings(&self) -> Vec<Problem> {
         let is_defined = |name: &str| self.variables.contains_key(name);
         let is_accidental = |token: &Token<'_>| match token {

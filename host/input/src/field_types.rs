@@ -43,12 +43,13 @@ pub(super) fn accepts_scalar(schema: &Value, file: &Value, key: &str) -> bool {
 /// the name of a key does not identify a patch.
 fn manifest_field(file: &Value, mut path: &[String]) -> Option<Field> {
     let mut node = file;
-    let mut has_own_keys = false;
+    let mut is_in_other_generator = false;
     while let Some((key, rest)) = path.split_first() {
-        has_own_keys |= key == "config" && !request_config::names_generator(node);
+        is_in_other_generator |= key == "config" && !request_config::names_generator(node);
         let parent = node;
         node = child(parent, key)?;
-        let is_patch = !has_own_keys && matches!(key.as_str(), "body" | "patch" | "update");
+        let is_patch =
+            !is_in_other_generator && matches!(key.as_str(), "body" | "patch" | "update");
         let patches_manifest = key == "update" || key == "body" && parent["verb"] == "patch";
         if is_patch && let Some(field) = json_patch_field(&parent["manifest"], node, rest) {
             return Some(field);
@@ -107,6 +108,7 @@ fn with_kind(patch: &Value, manifest: &Value) -> Option<Value> {
 
 /// Finds a field of the `config` of a built-in generator. Other generators are loaded only after the substitution.
 fn generator_type(file: &Value, path: &[String]) -> Option<FieldType> {
+    // The path is `….requests.INDEX.config.…`. `entry_path` ends with the index, and `rest` starts with `config`.
     let is_entry = |keys: &[String]| keys[0] == "requests" && keys[2] == "config";
     let (entry_path, rest) = path.split_at(path.windows(3).position(is_entry)? + 2);
     let entry = value_at(file, entry_path)?;
@@ -159,8 +161,10 @@ fn key_type(keys: &[Key], path: &[String]) -> Option<FieldType> {
 fn value_type(declared: &Type, path: &[String]) -> Option<FieldType> {
     let scalar = match declared {
         Type::Any => return None,
+        // A field that accepts several types has the first of them in the order of `FieldType`.
         Type::AnyOf(types) => return types.iter().filter_map(|item| value_type(item, path)).min(),
         Type::List(item) | Type::NonEmptyList(item) | Type::Map(item) => {
+            // Skip the item's index or key.
             return value_type(item, path.get(1..)?);
         }
         Type::Mapping(keys) => return key_type(keys, path),
@@ -215,7 +219,7 @@ fn types_at<'a>(
     references: &mut usize,
 ) -> Vec<&'a str> {
     let items = |key: &str| schema[key].as_array().into_iter().flatten();
-    // The type of the remaining entries is not that of every entry.
+    // Next to `patternProperties` or `prefixItems`, `additionalProperties` or `items` describes only some entries.
     let unless =
         |exception: &str, key: &str| schema.get(key).filter(|_| schema[exception].is_null());
     let mut types: Vec<&str> = match path.split_first() {

@@ -128,6 +128,7 @@ fn select_type<'t>(
     head: &FileHead,
     path: &Path,
 ) -> anyhow::Result<Option<&'t PluginFileType>> {
+    // The first matching type of each built-in plugin, or of each installed plugin.
     let first_matches = |is_builtin: bool| {
         types
             .chunk_by(|left, right| left.plugin == right.plugin)
@@ -137,7 +138,8 @@ fn select_type<'t>(
                 })
             })
     };
-    // The records of a log may have any keys, so `lines` is stronger evidence than `keys`.
+    // Prefer a type that its plugin can read, and then a type with `lines`: the records of a log may have any keys, so
+    // `lines` is stronger evidence than `keys`.
     let builtin = first_matches(true).min_by_key(|declared| {
         let FileType { error, lines, .. } = &declared.file_type;
         (error.is_some(), lines.is_empty())

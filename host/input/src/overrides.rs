@@ -1,4 +1,7 @@
 //! Values that override those of a file: `--set`, `--variables`, and the flags that stand for a key.
+//!
+//! The *text* of a scalar is its spelling, such as `1.30`, and its parsed value is the number 1.3. An override keeps both
+//! until the type of its field is known.
 
 mod likely_mistakes;
 pub mod load_flags;
@@ -308,12 +311,14 @@ impl Override {
         item
     }
 
+    /// Writes `value` at the path of this override, or adds it to the value there, and records the change.
     fn assign(
         &self,
         config: &mut Value,
         value: Value,
         settings: &mut Settings,
     ) -> anyhow::Result<()> {
+        // Find the value at the path, and create missing mappings on the way.
         let mut current = config;
         let mut parent = "the configuration".to_owned();
         for key in &self.path {

@@ -36,7 +36,7 @@ pub(super) struct InputFile {
 struct Assignment {
     origin: Origin,
     path: Vec<String>,
-    /// `None` is a value that differs from all others.
+    /// `None` for a change after the substitution. Its value is not recorded, and counts as different from all others.
     value: Option<Value>,
     /// The earlier value, before substitution.
     replaced: Value,
@@ -157,6 +157,7 @@ impl Settings {
                         winner: later.origin.clone(),
                     });
                 }
+                // `later` has overwritten all of `earlier`, so further assignments cannot replace it again.
                 if earlier.path.starts_with(&later.path) {
                     break;
                 }
@@ -174,6 +175,7 @@ impl Settings {
         if self.hides_variable(earlier, later) {
             return differ(earlier.value.as_ref()?, later.value.as_ref()).then_some(later);
         }
+        // One path may contain the other, as `a` contains `a.b`. The values are compared at the longer path.
         let key = if earlier.path.starts_with(&later.path) {
             earlier
         } else {

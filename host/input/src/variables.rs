@@ -117,37 +117,7 @@ impl<'a> Format<'a> {
         let declared = read_values(&file, document)?;
         let qualified = overrides.0.iter().map(|item| self.qualify(item, &file));
         let overrides = Overrides(qualified.collect::<Result<_, _>>().map_err(flag_problem)?);
-        let mut undeclared = Vec::new();
-        for item in overrides.0.iter().filter(|item| item.key() == "variables") {
-            if let Some(name) = item
-                .path
-                .get(1)
-                .filter(|name| !declared.contains_key(*name) && !item.is_declared_elsewhere)
-            {
-                let mut message = self.unknown_name(name, &declared);
-                // An experiment suggests the flags that can vary itself.
-                let has_load_flags = self.schema.is_null() && file.get("loadProfile").is_none();
-                if let Some(flag) =
-                    load_flags::find(name).filter(|_| has_load_flags && !item.origin.is_varied())
-                {
-                    message = format!("{message}; to set the load, use --{flag}");
-                }
-                if item.origin.is_flag("--speed") {
-                    message =
-                        format!("--speed sets the pace of a replay; for this file, it {message}");
-                }
-                message.extend(file_hint(name, &overrides));
-                let problem = flag_problem(message);
-                if kperf_variables::validate_name(name).is_err() {
-                    return Err(problem.into());
-                }
-                undeclared.push(UndeclaredVariable {
-                    name: name.clone(),
-                    is_optional: item.is_optional,
-                    problem,
-                });
-            }
-        }
+        let undeclared = self.find_undeclared(&overrides, &declared, &file, flag_problem)?;
         let mut settings = Settings::default();
         let file = overrides
             .apply_and_record(file, self.schema, &mut settings)
@@ -181,6 +151,48 @@ impl<'a> Format<'a> {
             undeclared,
             unknown: Vec::new(),
         })
+    }
+
+    /// Returns the variables that overrides set, but the file does not declare. Fails if such a name is invalid.
+    fn find_undeclared(
+        &self,
+        overrides: &Overrides,
+        declared: &Map<String, Value>,
+        file: &Value,
+        flag_problem: impl Fn(String) -> Problem,
+    ) -> Result<Vec<UndeclaredVariable>, Problem> {
+        let mut undeclared = Vec::new();
+        for item in overrides.0.iter().filter(|item| item.key() == "variables") {
+            if let Some(name) = item
+                .path
+                .get(1)
+                .filter(|name| !declared.contains_key(*name) && !item.is_declared_elsewhere)
+            {
+                let mut message = self.unknown_name(name, declared);
+                // For a varied name, the experiment makes its own suggestion.
+                let has_load_flags = self.schema.is_null() && file.get("loadProfile").is_none();
+                if let Some(flag) =
+                    load_flags::find(name).filter(|_| has_load_flags && !item.origin.is_varied())
+                {
+                    message = format!("{message}; to set the load, use --{flag}");
+                }
+                if item.origin.is_flag("--speed") {
+                    message =
+                        format!("--speed sets the pace of a replay; for this file, it {message}");
+                }
+                message.extend(file_hint(name, overrides));
+                let problem = flag_problem(message);
+                if kperf_variables::validate_name(name).is_err() {
+                    return Err(problem);
+                }
+                undeclared.push(UndeclaredVariable {
+                    name: name.clone(),
+                    is_optional: item.is_optional,
+                    problem,
+                });
+            }
+        }
+        Ok(undeclared)
     }
 
     fn unknown_name(&self, name: &str, declared: &Map<String, Value>) -> String {

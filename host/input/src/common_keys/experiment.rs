@@ -1,4 +1,6 @@
 //! Reads `experiment`. The key is read before the rest of the file, because each variant resolves the file anew.
+//!
+//! A *factor* is a varied name, a *level* one of its values, and a *variant* one combination of levels.
 
 use std::{
     path::{Path, PathBuf},
@@ -230,6 +232,7 @@ impl FieldReader<'_> {
         }
     }
 
+    /// Reads a setting of a named level. Its value may refer to variables, which each variant substitutes.
     fn named_setting(&mut self, path: &str, name: &str, value: &Yaml) -> Override {
         match serde_json::to_value(value) {
             Ok(json) if json.to_string().contains('$') => Override::template(name, json),
@@ -244,9 +247,9 @@ impl FieldReader<'_> {
         let is_quoted = value.is_string() && self.document.plain_text(path).is_none();
         let value = self.value_with_text(path, value);
         let text = to_text(value.clone());
-        if is_quoted
-            || written_text(&value).is_some() && serde_json::from_str::<Value>(&text).is_err()
-        {
+        let is_yaml_only =
+            || written_text(&value).is_some() && serde_json::from_str::<Value>(&text).is_err();
+        if is_quoted || is_yaml_only() {
             Override::new(name, value, Origin::Experiment)
         } else {
             Override::typed(name, text, Origin::Experiment)

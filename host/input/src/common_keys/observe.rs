@@ -121,7 +121,7 @@ impl Components {
                 expand_shorthand(text).ok_or_else(|| Problem::without_file(FLAG, FLAG_SYNTAX))?;
             Document::from_json(&entry, Path::new(FLAG))
         };
-        // The command line needs no confirmation.
+        // A token that the command line sends needs no `--allow-token`, so the tokens of this entry are removed again.
         let tokens_of_files = self.external_tokens.len();
         self.add_entry(&document, &FileAccess::new(loader, directory, None))?;
         self.external_tokens.truncate(tokens_of_files);
@@ -151,7 +151,7 @@ impl Components {
         main: &CommonKeys,
     ) -> Result<(), ProfileError> {
         let overrides = self.select_overrides(&document, overrides, main);
-        // The components may need no variable.
+        // An error in the variables is only a warning, because the components may not use them.
         if let Err(error) = variables::resolve_load(&mut document, &overrides, Vec::new()) {
             self.warnings
                 .extend(error.problems.into_iter().map(Warning::AtKey));

@@ -39,7 +39,11 @@ pub(super) fn keep_text_in_request(node: &mut Node) {
                     ("query" | "headers" | "variables", Content::Map(scalars)) => {
                         for scalar in scalars {
                             if key != "query" || !is_typed_parameter(&scalar.key) {
-                                keep_scalar(&mut scalar.value, key == "variables");
+                                let keep = match key.as_str() {
+                                    "variables" => Keep::TextAndValue,
+                                    _ => Keep::Text,
+                                };
+                                keep_scalar(&mut scalar.value, keep);
                             }
                         }
                     }
@@ -57,20 +61,29 @@ fn keep_text_of_awaited_value(goal: &mut Node) {
     if let Content::Map(entries) = &mut goal.content
         && let Some(equals) = entries.iter_mut().find(|entry| entry.key == "equals")
     {
-        keep_scalar(&mut equals.value, false);
+        keep_scalar(&mut equals.value, Keep::Text);
     }
 }
 
 fn keep_text_in_check(check: &mut Entry) {
     if let Content::Map(conditions) = &mut check.value.content {
         for operand in conditions.iter_mut().filter(|entry| entry.key != "exists") {
-            keep_scalar(&mut operand.value, true);
+            keep_scalar(&mut operand.value, Keep::TextAndValue);
         }
     }
 }
 
-/// With `keeps_type`, the node gets both the text and the parsed value. Otherwise it becomes a string.
-fn keep_scalar(node: &mut Node, keeps_type: bool) {
+/// What remains of a scalar whose text differs from its parsed value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Keep {
+    /// `1.30` becomes the string `"1.30"`.
+    Text,
+    /// `1.30` becomes a pair of the text `"1.30"` and the number 1.3.
+    TextAndValue,
+}
+
+fn keep_scalar(node: &mut Node, keep: Keep) {
+    let keeps_type = keep == Keep::TextAndValue;
     let parsed = node.to_json().unwrap_or_default();
     let Content::Scalar(scalar) = &mut node.content else {
         return;

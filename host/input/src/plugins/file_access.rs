@@ -198,15 +198,16 @@ impl FileAccess {
         }
         let root = self.root(label)?;
         let next_to_config = self.next_to_config(path);
-        // `--files` only widens the access, unless the path names a file relative to that directory.
+        // `--files` widens the access, but a path still refers to the file next to the configuration, unless it also
+        // names a file relative to the `--files` directory.
         let is_relative_to_root = path.components().all(is_plain) && root.join(path).exists();
-        let is_rebased = self.explicit_root.is_some() && !is_relative_to_root;
+        let prefers_config_directory = self.explicit_root.is_some() && !is_relative_to_root;
         let path = next_to_config
             .as_deref()
-            .filter(|_| is_rebased)
+            .filter(|_| prefers_config_directory)
             .unwrap_or(path);
         let absolute_root = std::path::absolute(root).unwrap_or_default();
-        // The files of other tools may contain absolute paths.
+        // The files of other tools may contain absolute paths. A built-in plugin may use them below these directories.
         let roots = [
             Some(absolute_root.clone()),
             root.canonicalize().ok(),
@@ -338,9 +339,11 @@ impl DataFiles for FileAccess {
 /// exists.
 fn resolve_below(root: &Path, path: &Path, label: &str) -> Result<PathBuf, Failure> {
     let canonical_root = canonicalize(root, label)?;
+    // Check where the nearest existing ancestor leads, so that the result is the same for a missing file.
     for existing in path.ancestors() {
         let canonical_path = match existing.canonicalize() {
             Ok(canonical) => canonical.join(path.strip_prefix(existing).unwrap_or(path)),
+            // A dangling link counts as outside: the empty path is not below the root.
             Err(_) if existing.is_symlink() => PathBuf::new(),
             Err(_) => continue,
         };

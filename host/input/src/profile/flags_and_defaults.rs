@@ -5,6 +5,8 @@
 //!
 //! In kperf's commands, a spec with only kperf's keys follows kperf's runner: it defaults to one client, and must be
 //! complete unless it is the first.
+//!
+//! kperf is the original tool, whose profiles and commands (such as `runner run`) kperf-host also supports.
 
 use std::{iter::zip, ops::RangeInclusive, time::Duration};
 
@@ -188,14 +190,16 @@ impl Profile {
         let mut load_connections = Vec::new();
         let mut phases = Vec::with_capacity(self.specs.len());
         for (index, spec) in self.specs.iter().enumerate() {
+            // `None` stands for `auto`.
             let spec_conns = resolver.conns(spec);
-            if let Some(conns) = *first_conns.get_or_insert(spec_conns) {
+            let shared_conns = *first_conns.get_or_insert(spec_conns);
+            if let Some(conns) = shared_conns {
                 resolver.warn_if_kperf_is_slower(spec, conns);
             }
             let name = spec.phase_name(index, self.specs.len());
             if phases.iter().any(|phase: &PhaseConfig| phase.name == name) {
                 let message = format!("duplicate spec name: {name}");
-                resolver.add_problem(spec, "name", false, message);
+                resolver.add_key_problem(spec, "name", message);
             }
             let phase = resolver.phase(name, spec);
             match self.order {
@@ -323,7 +327,7 @@ impl Resolver<'_> {
         if flag.or(spec.conns) == Some(CountOrAuto::Auto) {
             return None;
         }
-        Some(self.count(spec, "conns", [flag, spec.conns], MAX_CONNS))
+        Some(self.count(spec, "conns", flag, spec.conns, MAX_CONNS))
     }
 
     fn phase(&mut self, name: String, spec: &LoadSpec) -> PhaseConfig {
@@ -353,7 +357,7 @@ impl Resolver<'_> {
         };
         if matches!(spec.arrivals, Some(ArrivalProcess::Poisson { .. })) && !pacing.is_open_loop() {
             let message = "requires an open loop; set `rate` or `stages`, or remove `arrivals`";
-            self.add_problem(spec, "arrivals", false, message.into());
+            self.add_key_problem(spec, "arrivals", message.into());
         }
         if let Some(duration) = duration.filter(|duration| *duration > MAX_DURATION) {
             let message = format!(
@@ -364,14 +368,13 @@ impl Resolver<'_> {
         }
         let growth = self.growth(spec, &pacing);
         let clients = match growth {
-            Growth::Fixed => self.count(spec, "client", [flags.client, spec.client], MAX_CLIENTS),
+            Growth::Fixed => self.count(spec, "client", flags.client, spec.client, MAX_CLIENTS),
             Growth::Clients | Growth::ClientsAndConnections => MAX_AUTO_CLIENTS,
         };
         if !self.has_defaults(spec) && spec.content_type.is_none() {
-            self.add_problem(
+            self.add_key_problem(
                 spec,
                 "contentType",
-                false,
                 "unsupported content type: `contentType` is missing, and defaults apply only to the first spec; set it to json or protobuf".into(),
             );
         }
@@ -435,7 +438,7 @@ impl Resolver<'_> {
                 "unlike kperf-host, kperf would send at most {max_rate} req/s for this spec, because kperf limits each connection to the rate of the first spec \
                  (conns: {conns})"
             );
-            let warning = self.problem(spec, "rate", false, message);
+            let warning = self.key_problem(spec, "rate", message);
             self.warnings.push(Warning::AtKey(warning));
         }
     }
@@ -489,10 +492,11 @@ impl Resolver<'_> {
         &mut self,
         spec: &LoadSpec,
         key: &str,
-        counts: [Option<CountOrAuto>; 2],
+        flag: Option<CountOrAuto>,
+        from_spec: Option<CountOrAuto>,
         max: u32,
     ) -> u32 {
-        let [flag, from_spec] = counts.map(|count| count?.fixed());
+        let [flag, from_spec] = [flag, from_spec].map(|count| count?.fixed());
         let value = match (flag, from_spec.unwrap_or(0)) {
             (Some(value), _) => value,
             (None, 0) if self.has_defaults(spec) => 1,
@@ -509,6 +513,11 @@ impl Resolver<'_> {
         u32::try_from(value.max(0)).unwrap_or(u32::MAX).min(max)
     }
 
+    fn add_key_problem(&mut self, spec: &LoadSpec, key: &str, message: String) {
+        let problem = self.key_problem(spec, key, message);
+        self.problems.push(problem);
+    }
+
     fn add_problem(&mut self, spec: &LoadSpec, key: &str, from_flag: bool, message: String) {
         let problem = self.problem(spec, key, from_flag, message);
         self.problems.push(problem);
@@ -519,6 +528,10 @@ impl Resolver<'_> {
         if from_flag {
             return Problem::without_file(&format!("--{key}"), message);
         }
+        self.key_problem(spec, key, message)
+    }
+
+    fn key_problem(&self, spec: &LoadSpec, key: &str, message: String) -> Problem {
         self.profile
             .problem(&source_map::key_path(&spec.path, key), message)
     }

@@ -97,6 +97,7 @@ fn write_spec(
     {
         map.insert("conns".into(), connections.count.into());
     }
+    // `auto` is omitted only where the spec omits it too, and where it is the default even in kperf's commands.
     if phase.growth == Growth::Fixed {
         map.insert("client".into(), phase.clients.into());
     } else if spec.client.is_some() || !spec.extends_kperf() || !phase.pacing.is_open_loop() {

@@ -190,6 +190,7 @@ impl Profile {
         if stages.duration() > MAX_DURATION {
             reject("stages", "must last at most 100 years in total");
         } else if stages.count_by(stages.duration()) <= 0.5 {
+            // The first uniform arrival is due when the expected number of arrivals reaches one half.
             reject(
                 "stages",
                 "no request would be sent; raise the `rate` or the `duration` of a stage",

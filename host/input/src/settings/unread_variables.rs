@@ -33,6 +33,7 @@ impl Settings {
             let used = used_in(&text, declared);
             unread.retain(|name, _| !used.contains(*name));
         }
+        // The values that settings have replaced show whether the file used a variable before the overrides.
         let replaced = (self.assignments.iter()).map(|assignment| assignment.replaced.clone());
         let written = Value::from_iter(replaced.chain([substituted.content.clone()])).to_string();
         let used_as_written = used_in(&written, declared);
@@ -97,7 +98,8 @@ impl SubstitutedParts {
         opened: &OpenedFiles,
     ) -> impl Iterator<Item = String> {
         let mut content = self.content.clone();
-        // A request's own variables and captures take precedence over the variables of the file.
+        // A request's own variables and captures take precedence over the variables of the file. So each request is
+        // replaced by a list of its references to the file's variables.
         request_config::for_each("", &mut content, &mut |_, config| {
             let text = config.to_string();
             let mut used = used_in(&text, declared);

@@ -31,7 +31,8 @@ const SCRIPT_MARKERS: [&str; 8] = [
 ];
 
 impl CommonKeys {
-    /// The names of namespaces and of almost all objects have no dollar sign.
+    /// Returns a warning if the `name` or `namespace` of a request keeps a literal `$name`. Namespaces and almost all
+    /// objects have no dollar sign in their names.
     fn literal_in_name(&self, path: &str, text: &str) -> Option<String> {
         // A third-party generator may have its own variables.
         let is_name = path.contains("requests[")
@@ -109,7 +110,7 @@ pub(super) fn misspelling(name: &str, variables: &Map<String, Value>) -> Option<
         true => ", which needs `request`, `steps` or a manifest",
         false => "",
     };
-    // The text may be a part of a secret.
+    // The message omits `name`, which may be a part of a secret.
     Some(format!(
         "a name after `$` is not a variable, and is used as literal text; did you mean `${closest}`{restriction}?"
     ))

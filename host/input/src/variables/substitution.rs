@@ -1,4 +1,8 @@
 //! Selects the kind of substitution for each part of a file. A part that is rendered again keeps its escapes.
+//!
+//! The host first substitutes the variables in the whole value of each top-level key. It then redoes or restores the parts
+//! that are rendered later: the levels of an experiment, the manifests of `setup`, and requests. `result` is always the
+//! substituted counterpart of a value as written.
 
 use std::collections::BTreeMap;
 

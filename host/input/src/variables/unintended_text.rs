@@ -169,7 +169,7 @@ impl Place<'_> {
             )),
             _ => used_in(text, self.variables)
                 .into_iter()
-                // In a value, a letter may follow these variables directly.
+                // In a value, a letter may follow `$index` and `$payload` directly, so `$indexa` is no misspelling.
                 .filter(|name| !name.starts_with("index") && !name.starts_with("payload"))
                 .find_map(|name| misspelling(name, self.variables)),
         }

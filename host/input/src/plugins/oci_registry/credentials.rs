@@ -61,7 +61,7 @@ pub(super) fn lookup(host: &str, repository: &str) -> Lookup {
     let prefixes = ends.rev().filter_map(|end| full_name.get(..end));
     let mut keys: Vec<&str> = iter::once(&*full_name).chain(prefixes).collect();
     if ["docker.io", "index.docker.io"].contains(&host) {
-        // Docker stores Docker Hub credentials under this key.
+        // Docker stores Docker Hub credentials under this key. It goes just before the last key, which is the host.
         keys.insert(keys.len() - 1, "https://index.docker.io/v1/");
     }
     let mut last_error = None;
