@@ -17,7 +17,7 @@ use self::{
     concurrent_loads::ConcurrentLoads,
     object_windows::WorstObjectWindow,
     target::Target,
-    timeline::{Step, Timeline},
+    timeline::{IntervalTiming, Timeline},
     tracker::{Tracker, WindowResult},
 };
 pub use self::{concurrent_loads::LoadId, object_windows::ObjectWindow, objects::ObjectProgress};
@@ -68,7 +68,7 @@ impl MonitoredThreshold {
     fn observe(
         &mut self,
         interval: &Interval,
-        step: &Step,
+        timing: &IntervalTiming,
         kind_of: &dyn Fn(&str) -> SeriesKind,
         specs: &[ThresholdSpec],
     ) -> Option<Abort> {
@@ -88,11 +88,83 @@ impl MonitoredThreshold {
             if measured.failed > 0 {
                 tracker.classify_failures(interval, specs);
             }
-            let waiting = target.waiting(&self.spec, step, kind_of);
-            let counters = target.counters(step, kind_of);
-            failure = failure.or(tracker.observe(interval, measured, counters, waiting, step));
+            let waiting = target.waiting(&self.spec, timing, kind_of);
+            let counters = target.counters(timing, kind_of);
+            failure = failure.or(tracker.observe(interval, measured, counters, waiting, timing));
         }
         failure
+    }
+
+    /// Adds the worst window of a benchmark's objects to `results`, and its note to the report.
+    fn add_object_result(self, results: &mut Vec<Threshold>, report: &mut Report) {
+        let spec = &self.spec;
+        let needs_result = spec.options.window.is_some() && !has_result(results, &spec.expression);
+        if let Some((result, note)) = self
+            .object_window
+            .result(spec, report)
+            .filter(|_| needs_result)
+        {
+            report.findings.extend(note);
+            results.push(result);
+        }
+    }
+
+    /// Adds the worst windows of the loads to `results`, and their notes to the report.
+    fn add_load_results(mut self, results: &mut Vec<Threshold>, report: &mut Report) {
+        self.trackers.values_mut().for_each(Tracker::flush);
+        let spec = &self.spec;
+        let uses_whole_run = match self.trackers.values().any(Tracker::has_only_ramp_up) {
+            // The whole run includes the ramp-up too, so only a pass is conclusive.
+            true => spec.evaluate(&spec.scope(report)).decision == Decision::Pass,
+            false => !self.trackers.values().any(Tracker::has_full_window),
+        };
+        if spec.options.window.is_some() && uses_whole_run {
+            let message = format!(
+                "threshold `{}` was evaluated on the whole run, because its requests did not fill a window",
+                spec.expression
+            );
+            if !has_result(results, &spec.expression) {
+                report
+                    .findings
+                    .push(Finding::info(code::THRESHOLD_WINDOW, message));
+            }
+            return;
+        }
+        report
+            .findings
+            .extend(self.trackers.values().filter_map(Tracker::ramp_up_note));
+        let worst = self.worst_windows(report);
+        for (mut result, note) in worst.into_values().map(WindowResult::into_result) {
+            // An iteration that never finished is in no window.
+            if result.passed && spec.is_on_workflows() {
+                let whole_run = spec.evaluate(&spec.scope(report));
+                if whole_run.is_within_limit() && whole_run.decision != Decision::Pass {
+                    result = whole_run.to_threshold();
+                }
+            }
+            if !has_result(results, &result.expression) {
+                report.findings.extend(note);
+                results.push(result);
+            }
+        }
+    }
+
+    /// Returns the worst window of all targets, by expression. A preset has one expression for each kind of API call.
+    fn worst_windows(&self, report: &Report) -> BTreeMap<String, WindowResult> {
+        let mut worst: BTreeMap<String, WindowResult> = BTreeMap::new();
+        for mut window in self.trackers.values().filter_map(Tracker::worst) {
+            if report.is_completed() {
+                window.count_abandoned_as_failed();
+            }
+            let expression = window.expression();
+            if worst
+                .get(expression)
+                .is_none_or(|other| window.is_worse(other))
+            {
+                worst.insert(expression.to_owned(), window);
+            }
+        }
+        worst
     }
 }
 
@@ -172,8 +244,8 @@ impl Monitor {
         let mut failure = self.observe_sums(kind_of);
         for threshold in &mut self.thresholds {
             if threshold.spec.load() == Some(&interval.phase) {
-                let step = threshold.timeline.advance(interval);
-                failure = failure.or(threshold.observe(interval, &step, kind_of, &self.specs));
+                let timing = threshold.timeline.advance(interval);
+                failure = failure.or(threshold.observe(interval, &timing, kind_of, &self.specs));
             }
         }
         can_abort && self.abort_on(failure)
@@ -181,10 +253,10 @@ impl Monitor {
 
     fn observe_sums(&mut self, kind_of: &dyn Fn(&str) -> SeriesKind) -> Option<Abort> {
         let mut failure = None;
-        while let Some((sum, step)) = self.loads.pop() {
+        while let Some((sum, timing)) = self.loads.pop() {
             for threshold in &mut self.thresholds {
                 if threshold.spec.load.is_none() && !threshold.spec.is_on_objects() {
-                    failure = failure.or(threshold.observe(&sum, &step, kind_of, &self.specs));
+                    failure = failure.or(threshold.observe(&sum, &timing, kind_of, &self.specs));
                 }
             }
         }
@@ -292,94 +364,39 @@ impl Monitor {
         let abort = self.abort.filter(|_| !report.is_completed());
         let mut results: Vec<Threshold> = Vec::new();
         if let Some((failure, time)) = abort {
-            let message = format!(
-                "threshold `{}` aborted the run after {}",
-                failure.expression,
-                kperf_text::seconds(time.as_secs_f64())
-            );
-            report
-                .findings
-                .retain(|finding| finding.code != code::SELF_CHECK_INTERRUPTED);
-            report
-                .findings
-                .push(Finding::error(code::THRESHOLD_ABORTED, message));
-            report.facts.record(ConditionKind::Aborted);
+            record_abort(&failure, time, report);
             results.push(failure);
         }
-        for MonitoredThreshold {
-            spec,
-            mut trackers,
-            object_window,
-            ..
-        } in self.thresholds
-        {
-            if spec.is_on_objects() {
-                let is_open = spec.options.window.is_some()
-                    && results
-                        .iter()
-                        .all(|result| result.expression != spec.expression);
-                if let Some((result, note)) =
-                    object_window.result(&spec, report).filter(|_| is_open)
-                {
-                    report.findings.extend(note);
-                    results.push(result);
-                }
-                continue;
-            }
-            trackers.values_mut().for_each(Tracker::flush);
-            let uses_whole_run = match trackers.values().any(Tracker::has_only_ramp_up) {
-                // The whole run includes the ramp-up too, so only a pass is conclusive.
-                true => spec.evaluate(&spec.scope(report)).decision == Decision::Pass,
-                false => !trackers.values().any(Tracker::has_full_window),
-            };
-            if spec.options.window.is_some() && uses_whole_run {
-                let message = format!(
-                    "threshold `{}` was evaluated on the whole run, because its requests did not fill a window",
-                    spec.expression
-                );
-                let has_result = results
-                    .iter()
-                    .any(|result| result.expression == spec.expression);
-                report
-                    .findings
-                    .extend((!has_result).then(|| Finding::info(code::THRESHOLD_WINDOW, message)));
-                continue;
-            }
-            report
-                .findings
-                .extend(trackers.values().filter_map(Tracker::ramp_up_note));
-            let mut worst: BTreeMap<String, WindowResult> = BTreeMap::new();
-            for mut evaluation in trackers.values().filter_map(Tracker::worst) {
-                if report.is_completed() {
-                    evaluation.count_abandoned_as_failed();
-                }
-                let expression = evaluation.expression();
-                if worst
-                    .get(expression)
-                    .is_none_or(|other| evaluation.is_worse(other))
-                {
-                    worst.insert(expression.to_owned(), evaluation);
-                }
-            }
-            for (mut result, note) in worst.into_values().map(WindowResult::into_result) {
-                // An iteration that never finished is in no window.
-                if result.passed && spec.is_on_workflows() {
-                    let whole_run = spec.evaluate(&spec.scope(report));
-                    if whole_run.is_within_limit() && whole_run.decision != Decision::Pass {
-                        result = whole_run.to_threshold();
-                    }
-                }
-                if results
-                    .iter()
-                    .all(|other| other.expression != result.expression)
-                {
-                    report.findings.extend(note);
-                    results.push(result);
-                }
+        for threshold in self.thresholds {
+            if threshold.spec.is_on_objects() {
+                threshold.add_object_result(&mut results, report);
+            } else {
+                threshold.add_load_results(&mut results, report);
             }
         }
         report.thresholds.extend(results);
     }
+}
+
+/// Replaces the finding about an interrupted load with one that names the threshold.
+fn record_abort(failure: &Threshold, time: Duration, report: &mut Report) {
+    let message = format!(
+        "threshold `{}` aborted the run after {}",
+        failure.expression,
+        kperf_text::seconds(time.as_secs_f64())
+    );
+    report
+        .findings
+        .retain(|finding| finding.code != code::SELF_CHECK_INTERRUPTED);
+    report
+        .findings
+        .push(Finding::error(code::THRESHOLD_ABORTED, message));
+    report.facts.record(ConditionKind::Aborted);
+}
+
+/// Each expression has one result. The first takes precedence, such as that of an abort.
+fn has_result(results: &[Threshold], expression: &str) -> bool {
+    results.iter().any(|result| result.expression == expression)
 }
 
 #[cfg(test)]

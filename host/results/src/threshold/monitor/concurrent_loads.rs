@@ -11,7 +11,7 @@ use std::{
 
 use kperf_engine::phase_result::Interval;
 
-use super::timeline::{Step, Timeline};
+use super::timeline::{IntervalTiming, Timeline};
 
 /// A sum does not wait longer than this for the interval of a load.
 const MAX_LAG: Duration = Duration::from_secs(10);
@@ -23,8 +23,8 @@ pub struct LoadId(u64);
 #[derive(Clone, Debug)]
 struct Load {
     timeline: Timeline,
-    queue: VecDeque<(Interval, Step)>,
-    /// True once the load has been part of a sum.
+    queue: VecDeque<(Interval, IntervalTiming)>,
+    /// True if the load was part of the last sum for which it had an interval.
     has_joined: bool,
     has_ended: bool,
 }
@@ -72,11 +72,11 @@ impl ConcurrentLoads {
         self.load(id).has_ended = true;
     }
 
-    /// Returns the next sum, if it is complete. A series may occur in it more than once. Its counters are in the step.
-    pub(super) fn pop(&mut self) -> Option<(Interval, Step)> {
+    /// Returns the next sum, if it is complete. A series may occur in it more than once. Its counters are in the timing.
+    pub(super) fn pop(&mut self) -> Option<(Interval, IntervalTiming)> {
         self.loads
             .retain(|_, load| !load.has_ended || !load.queue.is_empty());
-        let is_overdue = |load: &Load| {
+        let has_waited_too_long = |load: &Load| {
             let lengths = load
                 .queue
                 .iter()
@@ -85,19 +85,19 @@ impl ConcurrentLoads {
             lengths.fold(Duration::ZERO, Duration::saturating_add) > MAX_LAG
         };
         if self.loads.values().any(|load| load.queue.is_empty())
-            && !self.loads.values().any(is_overdue)
+            && !self.loads.values().any(has_waited_too_long)
         {
             return None;
         }
-        let (sum, mut step) = self.pop_fragment().or_else(|| self.pop_sum())?;
-        step.start = self.elapsed;
+        let (sum, mut timing) = self.pop_fragment().or_else(|| self.pop_sum())?;
+        timing.start = self.elapsed;
         self.elapsed = self.elapsed.saturating_add(sum.length);
-        step.end = self.elapsed;
-        Some((sum, step))
+        timing.end = self.elapsed;
+        Some((sum, timing))
     }
 
     /// Returns a short interval, such as the last of a phase. It adds no time, because the other loads cover that time.
-    fn pop_fragment(&mut self) -> Option<(Interval, Step)> {
+    fn pop_fragment(&mut self) -> Option<(Interval, IntervalTiming)> {
         let is_short = |load: &Load| {
             load.queue
                 .front()
@@ -107,13 +107,14 @@ impl ConcurrentLoads {
             return None;
         }
         let load = self.loads.values_mut().find(|load| is_short(load))?;
-        let (mut interval, mut step) = load.queue.pop_front()?;
+        let (mut interval, mut timing) = load.queue.pop_front()?;
         interval.length = Duration::ZERO;
-        (step.sending, step.span) = (Duration::ZERO, Duration::ZERO);
-        Some((interval, step))
+        (timing.sending, timing.span) = (Duration::ZERO, Duration::ZERO);
+        Some((interval, timing))
     }
 
-    fn pop_sum(&mut self) -> Option<(Interval, Step)> {
+    /// Sums the next intervals of the loads that start close to the earliest of these intervals.
+    fn pop_sum(&mut self) -> Option<(Interval, IntervalTiming)> {
         let earliest = self
             .loads
             .values()
@@ -121,25 +122,30 @@ impl ConcurrentLoads {
             .min()?;
         let parts = self.loads.values_mut().filter_map(|load| {
             let offset = load.queue.front()?.0.start.duration_since(earliest).ok()?;
-            // The hysteresis keeps the jitter of timers from moving a load from one sum to the next.
+            // The hysteresis keeps the jitter of timers from moving a load from one sum to the next: a load joins
+            // within 0.5 intervals of the earliest start, and then stays within 1.5 intervals.
             let half_intervals = if load.has_joined { 3 } else { 1 };
             load.has_joined = offset <= (self.interval / 2).saturating_mul(half_intervals);
-            load.has_joined.then(|| load.queue.pop_front())?
+            if load.has_joined {
+                load.queue.pop_front()
+            } else {
+                None
+            }
         });
-        parts.reduce(|(mut sum, mut step), (interval, other)| {
+        parts.reduce(|(mut sum, mut timing), (interval, other)| {
             sum.length = sum.length.max(interval.length);
             sum.series.extend(interval.series);
             sum.workflows.extend(interval.workflows);
-            step.phases.extend(other.phases);
-            step.sending = step.sending.max(other.sending);
-            step.span = step.span.max(other.span);
-            step.pause = step.pause.max(other.pause);
-            step.ramping_up.extend(other.ramping_up);
-            step.follows_backlog |= other.follows_backlog;
-            step.ends_in_pause |= other.ends_in_pause;
-            step.waiting_requests.extend(other.waiting_requests);
-            step.waiting_iterations.extend(other.waiting_iterations);
-            (sum, step)
+            timing.phases.extend(other.phases);
+            timing.sending = timing.sending.max(other.sending);
+            timing.span = timing.span.max(other.span);
+            timing.pause = timing.pause.max(other.pause);
+            timing.ramping_up.extend(other.ramping_up);
+            timing.follows_backlog |= other.follows_backlog;
+            timing.ends_in_pause |= other.ends_in_pause;
+            timing.waiting_requests.extend(other.waiting_requests);
+            timing.waiting_iterations.extend(other.waiting_iterations);
+            (sum, timing)
         })
     }
 }

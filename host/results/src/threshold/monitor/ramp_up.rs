@@ -3,12 +3,16 @@
 //! During the ramp-up, a workflow counts with the rate that it has in the first window afterwards, the reference, less the
 //! share of its requests that failed, stalled or never started. Other requests count as measured. For example, a workflow
 //! that reaches 60 req/s counts with 45 req/s in an interval in which a quarter of its first steps fail.
+//!
+//! The difference to the measured amount is the credit. It is stored in [`Slice::not_yet_due`].
 
 use std::{collections::BTreeMap, time::Duration};
 
 use kperf_engine::phase_result::{Interval, Series};
 
-use super::{in_flight::Waiting, target::started_iterations, timeline::Step, window::Slice};
+use super::{
+    in_flight::Waiting, target::started_iterations, timeline::IntervalTiming, window::Slice,
+};
 use crate::{iteration_counters::is_step_of, names::metric, threshold::ThresholdSpec};
 
 /// The reference is one window, up to this length.
@@ -22,6 +26,7 @@ type Amount = fn(&Series) -> u64;
 #[derive(Clone, Copy, Debug, Default)]
 struct Work {
     seconds: f64,
+    /// The requests or bytes that the threshold's rate counts.
     amount: f64,
     started_iterations: f64,
     sent: f64,
@@ -38,13 +43,18 @@ struct Work {
 }
 
 impl Work {
-    fn measure(workflow: &str, amount: Amount, interval: &Interval, step: &Step) -> Self {
+    fn measure(
+        workflow: &str,
+        amount: Amount,
+        interval: &Interval,
+        timing: &IntervalTiming,
+    ) -> Self {
         let steps = (interval.series.iter()).filter(|series| is_step_of(&series.name, workflow));
         let sum = |count: Amount| steps.clone().map(|series| count(series) as f64).sum();
         let latency = |series: &Series| series.service_time.mean() / 1e9;
         let service_seconds =
             (steps.clone()).map(|series| series.succeeded as f64 * latency(series));
-        let waiting = (step.waiting_requests.iter())
+        let waiting = (timing.waiting_requests.iter())
             .filter(|waiting| is_step_of(&waiting.name, workflow))
             .map(|waiting| waiting.count as f64);
         Self {
@@ -109,7 +119,7 @@ impl Work {
 #[derive(Clone, Debug, Default)]
 struct Workflow {
     is_open_loop: bool,
-    /// Each interval with its index in the buffer.
+    /// The work of each interval, with the index of its slice in [`RampUp::buffered`].
     ramp_up: Vec<(usize, Work)>,
     reference: Work,
     /// True once an iteration has succeeded.
@@ -138,6 +148,7 @@ impl Workflow {
         }
     }
 
+    /// The share of the reference's rate with which `work` counts. `earlier` is the sum of the ramp-up before it.
     fn share_without_faults(&self, work: &Work, earlier: &Work, reference: &Work) -> f64 {
         let in_time = if self.is_open_loop {
             (1.0 - work.unstarted_share(reference)) * (1.0 - work.stalled_share(earlier, reference))
@@ -187,23 +198,24 @@ impl RampUp {
         &mut self,
         slice: Slice,
         interval: &Interval,
-        step: &Step,
+        timing: &IntervalTiming,
         waiting: &[Waiting],
     ) -> Vec<Slice> {
-        let mut ready = if step.starts_phase {
+        // A ramp-up and its reference belong to one phase.
+        let mut ready = if timing.starts_phase {
             self.flush()
         } else {
             Vec::new()
         };
-        self.measure_workflows(interval, step);
+        self.measure_workflows(interval, timing);
         self.track_outage(&slice, waiting);
         self.buffered.push(slice);
         // An outage of a whole window fails with any reference, so an abort need not wait.
-        if self.outage > self.window.saturating_sub(step.tolerance) {
+        if self.outage > self.window.saturating_sub(timing.tolerance) {
             self.workflows.clear();
         }
         let reference_length = self.window.min(MAX_REFERENCE_LENGTH);
-        let min_seconds = (reference_length.saturating_sub(step.tolerance)).as_secs_f64();
+        let min_seconds = (reference_length.saturating_sub(timing.tolerance)).as_secs_f64();
         let is_complete =
             |_: &String, workflow: &mut Workflow| workflow.reference.seconds > min_seconds;
         for (_, workflow) in self.workflows.extract_if(.., is_complete) {
@@ -216,18 +228,18 @@ impl RampUp {
     }
 
     /// Adds the interval to the ramp-up or to the reference of each workflow.
-    fn measure_workflows(&mut self, interval: &Interval, step: &Step) {
-        for starting in &step.ramping_up {
+    fn measure_workflows(&mut self, interval: &Interval, timing: &IntervalTiming) {
+        for starting in &timing.ramping_up {
             let workflow = self.workflows.entry(starting.name.clone()).or_default();
             workflow.is_open_loop |= starting.is_open_loop;
         }
         // The first steps are missing in the drain period.
-        let is_draining = step.span.saturating_add(step.tolerance) < interval.length;
+        let is_draining = timing.span.saturating_add(timing.tolerance) < interval.length;
         for (name, workflow) in &mut self.workflows {
-            let work = Work::measure(name, self.amount, interval, step);
+            let work = Work::measure(name, self.amount, interval, timing);
             workflow.has_succeeded |= (interval.workflows.iter())
                 .any(|iterations| iterations.name == *name && iterations.succeeded > 0);
-            if step
+            if timing
                 .ramping_up
                 .iter()
                 .any(|starting| starting.name == *name)

@@ -25,16 +25,39 @@ mod workflows;
 
 /// Larger counts are not plausible. The limit keeps the sums over an edited report from overflowing.
 const MAX_COUNT: u64 = 1 << 40;
+/// The load of a stored report has already ended.
+const CAN_ABORT: bool = false;
 
 /// Evaluates a threshold with options, and adds its findings to the report.
 pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpec) -> Threshold {
+    let lack = interval_problem(report, spec)
+        .map(|lack| format!("{lack}; remove the window, or pass the threshold to the run"));
+    if let Some(problem) = spec.stored_window_problem().map(str::to_owned).or(lack) {
+        return not_evaluated(report, spec, problem);
+    }
+    // Iterations may have failed at an unknown time, so both extremes must agree. Only the second replay keeps its findings.
+    let earlier_findings = report.findings.len();
+    let with_early_failures = replay(report, spec, UncountedFailures::Earliest);
+    report.findings.truncate(earlier_findings);
+    let result = replay(report, spec, UncountedFailures::Latest);
+    let decision = |result: &Threshold| (result.passed, result.measured.is_some());
+    if decision(&result) == decision(&with_early_failures) {
+        return result;
+    }
+    report.findings.truncate(earlier_findings);
+    let reason = "the intervals of the report do not show whether iterations failed during the ramp-up; repeat the run";
+    not_evaluated(report, spec, reason.to_owned())
+}
+
+/// Returns the reason why the report's intervals cannot fill the windows of the threshold.
+fn interval_problem(report: &Report, spec: &ThresholdSpec) -> Option<&'static str> {
     let window = spec.options.window.unwrap_or(Duration::MAX);
     let median = planned_length(report);
     let has_concurrent_loads = has_concurrent_loads(report);
     let resolutions = resolutions(report);
     let is_longer = |length: &Duration| length.saturating_sub(*length / 10) > window;
     let differs = |a: Duration, b: Duration| a.abs_diff(b) > a.min(b) / 2;
-    let lack = match median {
+    match median {
         None => Some(
             "the report has no intervals, as after a merge of runs that did not start together",
         ),
@@ -50,23 +73,7 @@ pub(crate) fn evaluate_stored_intervals(report: &mut Report, spec: &ThresholdSpe
             Some("the intervals of the concurrent loads were stored at different resolutions")
         }
         Some(_) => None,
-    };
-    let lack =
-        lack.map(|lack| format!("{lack}; remove the window, or pass the threshold to the run"));
-    if let Some(problem) = spec.stored_window_problem().map(str::to_owned).or(lack) {
-        return not_evaluated(report, spec, problem);
     }
-    let earlier_findings = report.findings.len();
-    let with_early_failures = replay(report, spec, UncountedFailures::Earliest);
-    report.findings.truncate(earlier_findings);
-    let result = replay(report, spec, UncountedFailures::Latest);
-    let decision = |result: &Threshold| (result.passed, result.measured.is_some());
-    if decision(&result) == decision(&with_early_failures) {
-        return result;
-    }
-    report.findings.truncate(earlier_findings);
-    let reason = "the intervals of the report do not show whether iterations failed during the ramp-up; repeat the run";
-    not_evaluated(report, spec, reason.to_owned())
 }
 
 fn not_evaluated(report: &Report, spec: &ThresholdSpec, reason: String) -> Threshold {
@@ -100,7 +107,11 @@ fn replay(report: &mut Report, spec: &ThresholdSpec, failures: UncountedFailures
         replay_concurrent_loads(report, &mut monitor, &mut workflows, &kind_of);
     } else {
         for stored in &report.intervals {
-            monitor.observe(&interval(stored, report, &mut workflows), &kind_of, false);
+            monitor.observe(
+                &interval(stored, report, &mut workflows),
+                &kind_of,
+                CAN_ABORT,
+            );
         }
     }
     let earlier = report.thresholds.len();
@@ -202,11 +213,11 @@ fn replay_concurrent_loads(
             .entry(&stored.phase)
             .or_insert_with(|| monitor.start_load());
         let interval = interval(stored, report, workflows);
-        monitor.observe_load(load, &interval, kind_of, false);
+        monitor.observe_load(load, &interval, kind_of, CAN_ABORT);
         // Another bulk of the same name may follow much later.
         if is_drained(stored) || index == last_indices[&stored.phase] {
             loads.remove(&stored.phase);
-            monitor.end_load(load, kind_of, false);
+            monitor.end_load(load, kind_of, CAN_ABORT);
         }
     }
 }
@@ -264,7 +275,7 @@ fn interval(
     interval
 }
 
-/// The windows of a rate need only these two statistics.
+/// Returns two samples with the minimum and the mean of `times`. The windows of a rate need only these statistics.
 fn with_min_and_mean(times: &report::Histogram) -> TimeHistogram {
     let mirrored_ns = (2.0 * times.mean_ns - times.min_ns as f64) as u64;
     [times.min_ns, mirrored_ns]

@@ -6,7 +6,7 @@ use kperf_engine::phase_result::{Counters, Interval, Series, counter};
 use kperf_report::{self as report, Metric, Phase, Report};
 use run_result::rates::Rates;
 
-use super::{in_flight::Waiting, timeline::Step, window::Slice};
+use super::{in_flight::Waiting, timeline::IntervalTiming, window::Slice};
 use crate::{
     iteration_counters::is_step_of,
     names::metric,
@@ -93,13 +93,17 @@ impl Target {
     }
 
     /// Sums the counters of the phases that contain the target, so that the drops of another load do not count against it.
-    pub(super) fn counters(&self, step: &Step, kind_of: &dyn Fn(&str) -> SeriesKind) -> Counters {
+    pub(super) fn counters(
+        &self,
+        timing: &IntervalTiming,
+        kind_of: &dyn Fn(&str) -> SeriesKind,
+    ) -> Counters {
         let is_target =
             |name: &String| self.is_workflow(name) || self.includes(name, &kind_of(name));
-        let phases = (step.phases.iter())
-            .filter(|(names, _)| *self == Self::AllRequests || names.iter().any(is_target));
+        let phases = (timing.phases.iter())
+            .filter(|phase| *self == Self::AllRequests || phase.series_names.iter().any(is_target));
         let mut sums = Counters::new();
-        for (name, count) in phases.flat_map(|(_, counters)| counters) {
+        for (name, count) in phases.flat_map(|phase| &phase.counters) {
             let sum = sums.entry(name).or_default();
             *sum = sum.saturating_add(*count);
         }
@@ -110,16 +114,16 @@ impl Target {
     pub(super) fn waiting(
         &self,
         spec: &ThresholdSpec,
-        step: &Step,
+        timing: &IntervalTiming,
         kind_of: &dyn Fn(&str) -> SeriesKind,
     ) -> Vec<Waiting> {
-        let requests = step.waiting_requests.iter().filter(|waiting| {
+        let requests = timing.waiting_requests.iter().filter(|waiting| {
             let kind = kind_of(&waiting.name);
             // A workflow may think for longer than a window, so only its requests show whether it is idle.
             let is_step = matches!(self, Self::Workflow(name) if !spec.is_latency() && is_step_of(&waiting.name, name));
             (is_step || self.includes(&waiting.name, &kind)) && kind != (SeriesKind::Watch { is_held: true })
         });
-        let iterations = step
+        let iterations = timing
             .waiting_iterations
             .iter()
             .filter(|waiting| spec.is_latency() && self.is_workflow(&waiting.name));

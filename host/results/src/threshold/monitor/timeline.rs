@@ -1,4 +1,6 @@
 //! Places each interval in time: how long the load sent requests in it, and how long the load generator was paused.
+//!
+//! A pause is a time in which the load generator itself was delayed. The drain period follows the last send of a phase.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,9 +16,10 @@ use super::{
 };
 use crate::estimate::MIN_LAG;
 
-/// The times of one interval. Instants count from the start of the load, without the gaps between phases.
+/// The times of one interval, and the state of its load. Instants count from the start of the load, without the gaps
+/// between phases.
 #[derive(Clone, Debug)]
-pub(super) struct Step {
+pub(super) struct IntervalTiming {
     pub(super) start: Duration,
     pub(super) end: Duration,
     pub(super) starts_phase: bool,
@@ -24,8 +27,8 @@ pub(super) struct Step {
     /// The length without the drain period. A window of the drain period alone would hold only the slowest requests,
     /// and have a rate of zero.
     pub(super) sending: Duration,
-    /// Like `sending`, but until the next arrival would have been due. Otherwise, the last interval of a slow load would
-    /// be too short to complete a window.
+    /// The time that counts towards the length of a window: like `sending`, but until the next arrival would have been
+    /// due. Otherwise, the last interval of a slow load would be too short to complete a window.
     pub(super) span: Duration,
     /// The longest delay of the load generator that can affect the interval.
     pub(super) pause: Duration,
@@ -37,11 +40,19 @@ pub(super) struct Step {
     pub(super) tolerance: Duration,
     pub(super) waiting_requests: Vec<Waiting>,
     pub(super) waiting_iterations: Vec<Waiting>,
-    /// For each running phase: the names of its series and workflows so far, and its counters in this interval.
-    pub(super) phases: Vec<(BTreeSet<String>, Counters)>,
+    /// One entry for each running phase.
+    pub(super) phases: Vec<PhaseCounters>,
 }
 
-/// A workflow whose first iterations think, so that their later steps are not yet due.
+#[derive(Clone, Debug)]
+pub(super) struct PhaseCounters {
+    /// The names of the phase's series and workflows so far.
+    pub(super) series_names: BTreeSet<String>,
+    /// The phase's counters in this interval.
+    pub(super) counters: Counters,
+}
+
+/// A workflow whose first iterations are in their think time, so that their later steps are not yet due.
 #[derive(Clone, Debug)]
 pub(super) struct StartingWorkflow {
     pub(super) name: String,
@@ -50,7 +61,8 @@ pub(super) struct StartingWorkflow {
 
 #[derive(Clone, Debug)]
 pub(super) struct Timeline {
-    interval: Duration,
+    /// The planned length of an interval.
+    planned_length: Duration,
     elapsed: Duration,
     phase: PhaseState,
 }
@@ -71,7 +83,7 @@ struct PhaseState {
 }
 
 impl PhaseState {
-    /// Returns [`Step::ramping_up`].
+    /// Returns [`IntervalTiming::ramping_up`].
     fn advance_ramp_up(
         &mut self,
         interval: &Interval,
@@ -79,6 +91,7 @@ impl PhaseState {
         requests: &[Waiting],
     ) -> Vec<StartingWorkflow> {
         let counts = requests.iter().map(|waiting| waiting.count);
+        // An iteration that is in flight without a request in flight is in its think time.
         let is_thinking = interval.in_flight > counts.fold(0, u64::saturating_add);
         // No iteration can think before its first response.
         let awaits_first_response =
@@ -102,15 +115,15 @@ impl PhaseState {
 }
 
 impl Timeline {
-    pub(super) fn new(interval: Duration) -> Self {
+    pub(super) fn new(planned_length: Duration) -> Self {
         Self {
-            interval,
+            planned_length,
             elapsed: Duration::ZERO,
             phase: PhaseState::default(),
         }
     }
 
-    pub(super) fn advance(&mut self, interval: &Interval) -> Step {
+    pub(super) fn advance(&mut self, interval: &Interval) -> IntervalTiming {
         let starts_phase = self.phase.name.as_ref() != Some(&interval.phase);
         if starts_phase {
             self.phase = PhaseState {
@@ -123,28 +136,29 @@ impl Timeline {
         let started = count(counter::SENT).saturating_sub(count(counter::FOLLOW_UP_STEPS));
         let arrivals = count(counter::SCHEDULED).max(started) as f64;
 
-        let tolerance = self.interval / 10;
+        let tolerance = self.planned_length / 10;
         let state = interval.state.clone().unwrap_or_else(|| LoadState {
             is_sending: true,
             ..LoadState::default()
         });
         let follows_backlog = phase.has_backlog;
         phase.has_backlog = state.backlog > 0;
-        let (sending, span) = if state.is_sending {
+        let SendingTime { sending, span } = if state.is_sending {
             phase.rate = Some(arrivals / interval.length.as_secs_f64());
-            (interval.length, interval.length)
+            SendingTime::uniform(interval.length)
         } else {
-            let full_length = interval.length.max(self.interval) - tolerance;
-            sending_before_drain(interval, arrivals, phase.rate, full_length)
+            let full_length = interval.length.max(self.planned_length) - tolerance;
+            SendingTime::before_drain(interval, arrivals, phase.rate, full_length)
         };
 
         // An interval that ends late shows a pause even if no request was due.
-        let overrun = interval.length.saturating_sub(self.interval);
+        let overrun = interval.length.saturating_sub(self.planned_length);
         let own_pause = interval.max_send_lag.max(overrun);
         let pause = own_pause.max(phase.carried_pause);
         // After a long pause, the engine catches up with empty intervals.
-        let persists = state.backlog > 1 || interval.length < self.interval / 2;
-        phase.carried_pause = if persists { pause } else { own_pause };
+        let is_catching_up = interval.length < self.planned_length / 2;
+        let pause_persists = state.backlog > 1 || is_catching_up;
+        phase.carried_pause = if pause_persists { pause } else { own_pause };
 
         let start = self.elapsed;
         self.elapsed = start.saturating_add(interval.length);
@@ -153,7 +167,7 @@ impl Timeline {
         let series = interval.series.iter().chain(&interval.workflows);
         let names = series.map(|series| series.name.clone());
         phase.series_names.extend(names);
-        Step {
+        IntervalTiming {
             start,
             end: self.elapsed,
             starts_phase,
@@ -166,33 +180,69 @@ impl Timeline {
             tolerance,
             waiting_requests,
             waiting_iterations: phase.iterations.update(&interval.workflows, self.elapsed),
-            phases: vec![(phase.series_names.clone(), interval.counters.clone())],
+            phases: vec![PhaseCounters {
+                series_names: phase.series_names.clone(),
+                counters: interval.counters.clone(),
+            }],
         }
     }
 }
 
-/// Returns [`Step::sending`] and [`Step::span`] of an interval that ends in the drain period. Both are estimated from the
-/// previous rate, unless the phase is known to have sent for at least `full_length`.
-fn sending_before_drain(
-    interval: &Interval,
-    arrivals: f64,
-    previous_rate: Option<f64>,
-    full_length: Duration,
-) -> (Duration, Duration) {
-    let time_for = |count: f64| Duration::try_from_secs_f64(count / previous_rate?).ok();
-    let estimate = if arrivals == 0.0 {
-        Duration::ZERO
-    } else {
-        time_for(arrivals).map_or(interval.length, |time| time.min(interval.length))
-    };
-    let measured = interval.sending.unwrap_or_default();
-    // An open loop closes at its last arrival, one gap before its planned end.
-    let gap = Duration::try_from_secs_f64(measured.as_secs_f64() / arrivals)
-        .map_or(Duration::ZERO, |gap| gap.min(time_for(1.0).unwrap_or(gap)));
-    // A part of an interval may fall between two bursts of a closed loop, so its own rate means nothing.
-    if measured.saturating_add(gap) < full_length {
-        return (estimate, estimate);
+/// See [`IntervalTiming::sending`] and [`IntervalTiming::span`].
+struct SendingTime {
+    sending: Duration,
+    span: Duration,
+}
+
+impl SendingTime {
+    fn uniform(length: Duration) -> Self {
+        Self {
+            sending: length,
+            span: length,
+        }
     }
-    let sending = estimate.max(interval.length.saturating_sub(gap));
-    (sending, interval.length)
+
+    /// For an interval that ends in the drain period. The phase has filled the interval if its next arrival would have been
+    /// due after at least `full_length`. Otherwise, the times are estimated from the previous rate.
+    ///
+    /// For example, with intervals of 1 s and a previous rate of 5 arrivals per second:
+    ///
+    /// | arrivals | measured sending | filled | `sending` | `span` | case |
+    /// | --- | --- | --- | --- | --- | --- |
+    /// | 2 | 0.4 s | no | 0.4 s | 0.4 s | the load ends early in the interval |
+    /// | 0 | 0.5 s | no | 0 s | 0 s | a closed loop ends between two bursts |
+    /// | 4 | 0.8 s | yes | 0.8 s | 1 s | an open loop closes at its last arrival |
+    /// | 0 | 1 s | yes | 1 s | 1 s | an outage blocks all clients of a closed loop |
+    fn before_drain(
+        interval: &Interval,
+        arrivals: f64,
+        previous_rate: Option<f64>,
+        full_length: Duration,
+    ) -> Self {
+        let time_at_previous_rate =
+            |count: f64| Duration::try_from_secs_f64(count / previous_rate?).ok();
+        let estimated_sending = if arrivals == 0.0 {
+            Duration::ZERO
+        } else {
+            time_at_previous_rate(arrivals)
+                .map_or(interval.length, |time| time.min(interval.length))
+        };
+        let measured_sending = interval.sending.unwrap_or_default();
+        // An open loop closes at its last arrival, one gap between arrivals before its planned end.
+        let arrival_gap =
+            match Duration::try_from_secs_f64(measured_sending.as_secs_f64() / arrivals) {
+                Ok(mean_gap) => mean_gap.min(time_at_previous_rate(1.0).unwrap_or(mean_gap)),
+                // There were no arrivals.
+                Err(_) => Duration::ZERO,
+            };
+        let fills_interval = measured_sending.saturating_add(arrival_gap) >= full_length;
+        if !fills_interval {
+            // A part of an interval may fall between two bursts of a closed loop, so its own rate means nothing.
+            return Self::uniform(estimated_sending);
+        }
+        Self {
+            sending: estimated_sending.max(interval.length.saturating_sub(arrival_gap)),
+            span: interval.length,
+        }
+    }
 }

@@ -1,6 +1,9 @@
 //! Evaluates one threshold for one target after each interval, and keeps the worst window.
 //!
 //! A lower limit on `request_throughput` excludes the wait for a spec's first response, up to half of the window.
+//!
+//! The target is the requests or the workflow that the threshold selects. A slice has their measurements in one or more
+//! intervals. It enters the window once it no longer waits for the end of a ramp-up or of a pause of the load generator.
 
 use std::{iter, time::Duration};
 
@@ -16,7 +19,7 @@ use super::{
     in_flight::Waiting,
     ramp_up::{self, RampUp},
     target::{Target, finished},
-    timeline::Step,
+    timeline::IntervalTiming,
     window::{Rounding, Slice, Window},
 };
 use crate::{
@@ -38,7 +41,7 @@ pub(super) struct WindowResult {
     stalled: u64,
     includes_ramp_up: bool,
     /// True if another window has a different value.
-    is_distinct: bool,
+    differs_from_others: bool,
 }
 
 impl WindowResult {
@@ -94,7 +97,10 @@ impl WindowResult {
         let note = |message| Finding::info(code::THRESHOLD_WINDOW, message);
         match (self.evaluation.decision, self.evaluation.uncertainty()) {
             (Decision::Pass, _) => {
-                return (threshold, self.is_distinct.then(|| note(worst_window)));
+                return (
+                    threshold,
+                    self.differs_from_others.then(|| note(worst_window)),
+                );
             }
             (Decision::Inconclusive, Some(reason)) => {
                 let message = format!("{worst_window}, in which {reason}; {}", reason.remedy());
@@ -132,11 +138,14 @@ pub(super) struct Tracker {
     failures: Failures,
     target: Target,
     window: Window,
+    /// The target's requests or iterations in flight at the end of the latest interval.
     waiting: Vec<Waiting>,
+    /// See [`IntervalTiming::tolerance`].
     tolerance: Duration,
     /// An interval that ended during a pause of the load generator. It is evaluated together with the next one.
     deferred: Option<Slice>,
     ramp_up: Option<RampUp>,
+    /// The windows whose shortfall the ramp-up of a workflow explains.
     skipped_windows: u64,
     worst: Option<WindowResult>,
 }
@@ -187,19 +196,20 @@ impl Tracker {
         mut series: Series,
         counters: Counters,
         waiting: Vec<Waiting>,
-        step: &Step,
+        timing: &IntervalTiming,
     ) -> Option<Abort> {
         let spec = &self.spec;
         self.waiting = waiting;
-        self.tolerance = step.tolerance;
+        self.tolerance = timing.tolerance;
         let is_on_counts =
             spec.metric_name().is_some() && !spec.has_statistic() || spec.is_on_errors();
+        // Counts need no histograms, but a lower limit on the throughput reads the shortest service time.
         if is_on_counts && !spec.is_min_throughput() {
             series.response_time = TimeHistogram::default();
             series.service_time = TimeHistogram::default();
         }
         // The drain period adds no time to a window, so its workflow steps and responses would inflate a rate.
-        if spec.is_rate() && step.sending.is_zero() {
+        if spec.is_rate() && timing.sending.is_zero() {
             return None;
         }
         // Errors and watch events also occur after the last request was sent.
@@ -208,29 +218,29 @@ impl Tracker {
         let (length, span) = if includes_drain {
             (interval.length, interval.length)
         } else {
-            (step.sending, step.span)
+            (timing.sending, timing.span)
         };
         let slice = Slice {
-            start: step.start,
-            end: step.end,
+            start: timing.start,
+            end: timing.end,
             length,
             span,
-            phase_starts: step.starts_phase.into(),
-            pause: step.pause,
-            ends_in_pause: step.ends_in_pause && !includes_drain,
+            phase_starts: timing.starts_phase.into(),
+            pause: timing.pause,
+            ends_in_pause: timing.ends_in_pause && !includes_drain,
             not_yet_due: 0.0,
             lacks_reference: false,
-            follows_backlog: step.follows_backlog,
+            follows_backlog: timing.follows_backlog,
             ends_with_requests: !self.waiting.is_empty(),
             series,
             counters,
         };
         let slices = match &mut self.ramp_up {
-            Some(ramp_up) => ramp_up.push(slice, interval, step, &self.waiting),
+            Some(ramp_up) => ramp_up.push(slice, interval, timing, &self.waiting),
             None => vec![slice],
         };
         let failure = self.add_all(slices)?;
-        Some((failure, step.end))
+        Some((failure, timing.end))
     }
 
     /// Returns the latest failure that should abort the load, because it names the worst window so far.
@@ -258,6 +268,7 @@ impl Tracker {
         }
     }
 
+    /// Slides the window and evaluates it. Returns the failure if it should abort the load.
     fn add(&mut self, slice: Slice) -> Option<Threshold> {
         let spec = &self.spec;
         // A pause never leaves the window of a whole run, so it must excuse only the latencies of its own interval.
@@ -301,12 +312,7 @@ impl Tracker {
     fn record(&mut self, mut result: WindowResult, sum: &Slice) -> Option<Threshold> {
         let spec = &self.spec;
         let value = result.evaluation.value();
-        let is_decided = value.is_some_and(|value| spec.is_irreversible(value))
-            || match spec.options.window {
-                Some(_) => self.window.is_full(),
-                None => self.counts_failures_as_slow(sum) || spec.is_significant(value, sum),
-            };
-        if !is_decided {
+        if !self.has_enough_evidence(value, sum) {
             return None;
         }
         self.skipped_windows += u64::from(result.is_skipped());
@@ -317,8 +323,8 @@ impl Tracker {
         if let Some(worst) = &mut self.worst
             && worst.is_skipped() == result.is_skipped()
         {
-            worst.is_distinct |= worst.evaluation.value() != value;
-            result.is_distinct = worst.is_distinct;
+            worst.differs_from_others |= worst.evaluation.value() != value;
+            result.differs_from_others = worst.differs_from_others;
         }
         if is_worst && spec.options.window.is_some() {
             self.worst = Some(result.clone());
@@ -332,6 +338,16 @@ impl Tracker {
             let worst = self.worst.clone().unwrap_or(result);
             worst.into_result().0
         })
+    }
+
+    /// True if the value counts already: no later interval can reverse it, its window is full, or it is significant.
+    fn has_enough_evidence(&self, value: Option<f64>, sum: &Slice) -> bool {
+        let spec = &self.spec;
+        value.is_some_and(|value| spec.is_irreversible(value))
+            || match spec.options.window {
+                Some(_) => self.window.is_full(),
+                None => self.counts_failures_as_slow(sum) || spec.is_significant(value, sum),
+            }
     }
 
     /// Without a window, a few failures may still become negligible.
@@ -403,8 +419,9 @@ impl Tracker {
         if sum.includes_ramp_up() && !evaluation.is_within_limit() {
             evaluation = (self.evaluate_with_credit(&sum, &evaluation)).unwrap_or(evaluation);
         }
-        let has_only_failures = self.spec.is_latency() && finished(&sum.series) > 0;
-        if evaluation.value().is_none() && !has_only_failures {
+        // A latency has no value if all finished requests failed, but such a window still counts.
+        let is_latency_of_finished_work = self.spec.is_latency() && finished(&sum.series) > 0;
+        if evaluation.value().is_none() && !is_latency_of_finished_work {
             return None;
         }
         let result = WindowResult {
@@ -413,7 +430,7 @@ impl Tracker {
             end: sum.end,
             stalled,
             includes_ramp_up: sum.includes_ramp_up(),
-            is_distinct: false,
+            differs_from_others: false,
         };
         Some((result, sum))
     }

@@ -14,7 +14,7 @@ pub(super) struct Slice {
     pub(super) end: Duration,
     /// The part of the time from `start` to `end` that a rate refers to.
     pub(super) length: Duration,
-    /// The part that counts towards the length of a window; see [`Step::span`](super::timeline::Step::span).
+    /// The part that counts towards the length of a window; see [`IntervalTiming::span`](super::timeline::IntervalTiming::span).
     pub(super) span: Duration,
     /// The number of phases that start in the slice.
     pub(super) phase_starts: u32,
@@ -26,7 +26,7 @@ pub(super) struct Slice {
     pub(super) not_yet_due: f64,
     /// True if more may be missing, because the phase ended before the workflow showed its full rate.
     pub(super) lacks_reference: bool,
-    /// See [`Step::follows_backlog`](super::timeline::Step::follows_backlog).
+    /// See [`IntervalTiming::follows_backlog`](super::timeline::IntervalTiming::follows_backlog).
     pub(super) follows_backlog: bool,
     /// True if requests of the target were in flight at the end.
     pub(super) ends_with_requests: bool,
@@ -61,7 +61,9 @@ impl Slice {
 /// How a window is cut if whole slices do not add up to its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rounding {
+    /// The window may be shorter than its length.
     Down,
+    /// The window may be longer than its length.
     Up,
 }
 
@@ -84,14 +86,15 @@ impl Window {
         }
     }
 
+    /// Adds a slice, and drops the expired ones. Lengths within `tolerance` count as equal.
     pub(super) fn push(&mut self, slice: Slice, tolerance: Duration) {
         let min_slice = self
             .length
             .map_or(Duration::MAX, |length| length / MAX_SLICES);
+        let is_too_short = |last: &Slice| last.span < min_slice.saturating_sub(tolerance);
+        let adds_no_time = slice.span <= tolerance;
         match self.slices.back_mut() {
-            Some(last)
-                if last.span < min_slice.saturating_sub(tolerance) || slice.span <= tolerance =>
-            {
+            Some(last) if is_too_short(last) || adds_no_time => {
                 last.append(&slice);
             }
             _ => self.slices.push_back(slice),
