@@ -107,25 +107,9 @@ impl ThresholdSpec {
         let sign = (self.measure(&self.descriptor(report), &known().next()?.unit)).sign();
         let worst = known().max_by(|a, b| (sign * a.value()).total_cmp(&(sign * b.value())))?;
         let value = worst.value();
-        // Unlike a threshold, a column does not count missing work as failed, so its bounds include the value.
-        let mut estimate = Estimate {
-            lower: worst.estimate.lower.min(value),
-            upper: worst.estimate.upper.max(value),
-            ..worst.estimate.clone()
-        };
-        // Within their bounds, the other values may be worse.
-        for other in values.iter().map(|other| &other.estimate) {
-            let (lower, upper) = match sign > 0.0 {
-                true => (value, other.upper),
-                false => (other.lower, value),
-            };
-            for reason in &other.reasons {
-                estimate = estimate.widen(lower, upper, *reason);
-                if !estimate.is_exact() && !estimate.reasons.contains(reason) {
-                    estimate.reasons.push(*reason);
-                }
-            }
-        }
+        let is_higher_worse = sign > 0.0;
+        let estimate = bounds_of_worst(worst, &values, is_higher_worse);
+        // "At most" applies only to the worst value itself, whereas any other kind of bound carries over.
         let bound = values.iter().find_map(|other| {
             (other.bound).filter(|bound| *bound != Bound::AtMost || other.value() == value)
         });
@@ -155,6 +139,31 @@ impl ThresholdSpec {
         }
         Some((worst, populations.len()))
     }
+}
+
+/// Widens the estimate of the worst of `values`, because within their bounds the other values may be worse.
+fn bounds_of_worst(worst: &Measurement, values: &[Measurement], is_higher_worse: bool) -> Estimate {
+    let value = worst.value();
+    // Unlike a threshold, a column does not count missing work as failed, so its bounds include the value.
+    let mut estimate = Estimate {
+        lower: worst.estimate.lower.min(value),
+        upper: worst.estimate.upper.max(value),
+        ..worst.estimate.clone()
+    };
+    for other in values.iter().map(|other| &other.estimate) {
+        let (lower, upper) = match is_higher_worse {
+            true => (value, other.upper),
+            false => (other.lower, value),
+        };
+        for reason in &other.reasons {
+            estimate = estimate.widen(lower, upper, *reason);
+            // `widen` records only the first of these reasons, because the others change no bound.
+            if !estimate.is_exact() && !estimate.reasons.contains(reason) {
+                estimate.reasons.push(*reason);
+            }
+        }
+    }
+    estimate
 }
 
 /// Returns the reason if missing samples make the value only a lower bound.

@@ -84,7 +84,7 @@ impl ThresholdSpec {
             .iter()
             .filter(|metric| self.selector().matches_metric(metric))
             .map(|metric| metric.label("statistic") == Some(&statistic))
-            .max()?;
+            .reduce(|any, has| any || has)?;
         match (&*statistic, has_statistic) {
             ("max", false) => Some(format!("{name} is a histogram, which has no `max`")),
             ("count", false) => Some(format!("{name} is a gauge, which has no `count`")),
@@ -129,17 +129,22 @@ impl ThresholdSpec {
             .iter()
             .filter(|metric| self.selector().matches_metric(metric))
             .filter(|metric| metric.label("statistic").unwrap_or_default() == statistic);
-        let is_exact = |metric: &Metric| {
+        let has_only_selected_labels = |metric: &Metric| {
             let mut keys = metric.labels.keys();
             keys.all(|key| HOST_LABELS.contains(&key.as_str()) || self.label(key).is_some())
         };
-        let exact = selected.clone().filter(|metric| is_exact(metric));
-        let exact: Vec<_> = exact.map(|metric| metric.label("component")).collect();
-        // A narrower entry is only a part of the exact entry, but its peak or its latency can still exceed a limit.
+        let totals = selected
+            .clone()
+            .filter(|metric| has_only_selected_labels(metric));
+        let components_with_total: Vec<_> =
+            totals.map(|metric| metric.label("component")).collect();
+        // A row with further labels is only a part of the total, but its peak or its latency can still exceed a limit.
         let includes_parts = self.is_upper_bound();
         selected
             .filter(|row| {
-                includes_parts || is_exact(row) || !exact.contains(&row.label("component"))
+                includes_parts
+                    || has_only_selected_labels(row)
+                    || !components_with_total.contains(&row.label("component"))
             })
             .filter_map(|metric| {
                 Some(Measurement {
@@ -171,14 +176,14 @@ impl ThresholdSpec {
             .filter(|name| self.label("component").is_none_or(|wanted| wanted == *name))
             .find(|name| has_no_data(*name) || !has_value(*name));
         let evaluation = self.evaluate_values(values.clone(), GeneratorEffect::of(report));
-        let is_undecided = evaluation.decision == Decision::Pass || values.is_empty();
+        let needs_all_components = evaluation.decision == Decision::Pass || values.is_empty();
         let remedy = match self.statistic {
             Statistic::Count | Statistic::Rate => {
                 "; if a series appears only with its first event, initialise it to 0 or select the metric without labels"
             }
             _ => "; check the warnings about its scrapes",
         };
-        match unmeasured.filter(|_| is_undecided) {
+        match unmeasured.filter(|_| needs_all_components) {
             Some(name) => self.without_value(Some(format!(
                 "the value was not measured for component {name}{remedy}"
             ))),

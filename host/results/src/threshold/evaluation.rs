@@ -37,7 +37,8 @@ impl ThresholdSpec {
     pub(super) fn evaluate_with(&self, report: &Report, failures: Failures) -> Evaluation {
         let mut values = self.measurements(report, failures);
         values.extend(self.omitted_measurements(report));
-        // For a plugin's latency with the name of a component's metric, `m` stands for minutes.
+        // For a plugin's latency with the name of a component's metric, `m` stands for minutes. The parser has read
+        // it as millicores, and divided the limit by 1,000.
         if self.unit == Unit::Cores && self.has_statistic() && !values.is_empty() {
             let mut spec = self.clone();
             (spec.limit, spec.unit) = (self.limit * 1e3 * 60.0, Unit::Seconds);
@@ -71,8 +72,9 @@ impl ThresholdSpec {
         generator: Option<GeneratorEffect>,
     ) -> Evaluation {
         let mut evaluation = self.without_value(None);
-        let counts = |value: &Measurement| !value.value().is_nan() || value.lacks_all_samples();
-        let values = values.into_iter().filter(counts);
+        let is_evaluable =
+            |value: &Measurement| !value.value().is_nan() || value.lacks_all_samples();
+        let values = values.into_iter().filter(is_evaluable);
         for mut measurement in values.map(Measurement::with_incomplete_cost) {
             let Some(divisor) = self.unit.divisor_for(&measurement.unit) else {
                 evaluation.problem = Some(self.unit.describe_mismatch(&measurement.unit));
@@ -82,6 +84,7 @@ impl ThresholdSpec {
                 self.unit.as_str().clone_into(&mut measurement.unit);
             }
             measurement.estimate = measurement.estimate.divide(divisor);
+            // Under the complete load, the value might have been arbitrarily worse.
             if let Some(reason) = generator.and_then(|generator| generator.incomplete_load_reason())
             {
                 let (value, worst) = (measurement.value(), self.worst_value());
@@ -153,31 +156,36 @@ impl Evaluation {
             Decision::Fail => reasons
                 .filter(|_| self.is_within_limit() || measurement.lacks_all_samples())
                 .find(is_missing),
-            Decision::Inconclusive => reasons.min_by_key(|reason| match reason {
-                Uncertainty::GeneratorFailed
-                | Uncertainty::UndeliveredLoad
-                | Uncertainty::UncountedDrops => 0,
-                Uncertainty::MissingSamples {
-                    cause:
-                        MissingCause::Failed
-                        | MissingCause::PossiblyFailed
-                        | MissingCause::Unfinished
-                        | MissingCause::Pending
-                        | MissingCause::Untimed,
-                    ..
-                }
-                | Uncertainty::UnfinishedObjects
-                    if self.is_within_limit() =>
-                {
-                    1
-                }
-                // This reason is recorded only if it exceeds the effect of the send lag.
-                Uncertainty::LastResponse => 1,
-                Uncertainty::MissingSamples { .. } | Uncertainty::UnfinishedObjects => 3,
-                // These reasons widen the bounds only slightly, so any other reason is more likely to be decisive.
-                Uncertainty::IdleTime | Uncertainty::HistogramBucket => 4,
-                _ => 2,
-            }),
+            Decision::Inconclusive => reasons.min_by_key(|reason| self.rank(reason)),
+        }
+    }
+
+    /// Orders the reasons for an inconclusive result. The reason with the lowest rank is reported.
+    fn rank(&self, reason: &Uncertainty) -> u8 {
+        match reason {
+            Uncertainty::GeneratorFailed
+            | Uncertainty::UndeliveredLoad
+            | Uncertainty::UncountedDrops => 0,
+            Uncertainty::MissingSamples {
+                cause:
+                    MissingCause::Failed
+                    | MissingCause::PossiblyFailed
+                    | MissingCause::Unfinished
+                    | MissingCause::Pending
+                    | MissingCause::Untimed,
+                ..
+            }
+            | Uncertainty::UnfinishedObjects
+                if self.is_within_limit() =>
+            {
+                1
+            }
+            // This reason is recorded only if it exceeds the effect of the send lag.
+            Uncertainty::LastResponse => 1,
+            Uncertainty::MissingSamples { .. } | Uncertainty::UnfinishedObjects => 3,
+            // These reasons widen the bounds only slightly, so any other reason is more likely to be decisive.
+            Uncertainty::IdleTime | Uncertainty::HistogramBucket => 4,
+            _ => 2,
         }
     }
 
@@ -320,7 +328,9 @@ fn describe_bounds(measurement: &Measurement, limit: f64) -> String {
         Some(component) => format!("the value for {component}"),
         None => "the value".to_owned(),
     };
-    match (lower > 0.0 && lower.is_finite(), upper.is_finite()) {
+    let has_lower_bound = lower > 0.0 && lower.is_finite();
+    let has_upper_bound = upper.is_finite();
+    match (has_lower_bound, has_upper_bound) {
         _ if value.is_nan() => format!("{subject} is unknown"),
         (true, true) => format!(
             "{subject} is between {} and {}",

@@ -26,6 +26,8 @@ use crate::{estimate::Decision, names::metric, terminal_summary::number_format};
 
 const MAX_FAILED_PERCENT: u64 = 1;
 const TOLERATED_FAILURES: u64 = 1;
+/// The key in [`Tally::failures`] for failures that have neither an error class nor a reason.
+const NO_CAUSE: &str = "";
 /// The statuses that a test may provoke on purpose.
 const INTENDED_STATUSES: [&str; 4] = ["403", "404", "409", "422"];
 
@@ -208,10 +210,10 @@ fn tally_phases(
             for series in &phase.series {
                 let dropped = series.counter(counter::UNKNOWN_FIELD_WRITES);
                 let tally = tallies.entry(Work::Writes(series.name.clone()));
-                let is_counted = limits.count_unknown_fields(series);
+                let is_counted = limits.covers_unknown_fields(series);
                 tally
                     .or_default()
-                    .add(series.sent, (!is_counted).then_some(("", dropped)));
+                    .add(series.sent, (!is_counted).then_some((NO_CAUSE, dropped)));
             }
         }
         if phase.is_bulk() || !limit.has_errors() {
@@ -219,14 +221,14 @@ fn tally_phases(
         }
         for series in &phase.series {
             let errors = entries(&series.errors);
-            let errors = errors.filter(|(class, _)| !limits.count_requests(series, class));
+            let errors = errors.filter(|(class, _)| !limits.covers_requests(series, class));
             let tally = tallies.entry(Work::Requests(series.name.clone()));
             tally.or_default().add(series.sent, errors);
         }
         for workflow in Workflow::from_metrics(&phase.metrics) {
             let failures = entries(&workflow.failures);
             let failures =
-                failures.filter(|(reason, _)| !limits.count_iterations(&workflow.name, reason));
+                failures.filter(|(reason, _)| !limits.covers_iterations(&workflow.name, reason));
             let tally = tallies.entry(Work::Iterations(workflow.name.clone()));
             tally.or_default().add(workflow.finished(), failures);
         }
@@ -252,13 +254,17 @@ fn tally_watch_events(report: &Report, specs: &[ThresholdSpec]) -> Tally {
     };
     let (received, missing) = events(&report.distributions);
     let limits = specs.iter().filter(|spec| spec.counts_missing_events());
+    let missing_in_load = |load: &str| {
+        let (_, missing) = events(&load_distributions(report, load));
+        missing
+    };
     let counted = BTreeSet::from_iter(limits.map(ThresholdSpec::load))
         .into_iter()
-        .map(|load| load.map_or(missing, |load| events(&load_distributions(report, load)).1))
+        .map(|load| load.map_or(missing, missing_in_load))
         .fold(0, u64::saturating_add);
     let mut tally = Tally::default();
     let uncounted = missing.saturating_sub(counted);
-    tally.add(received.saturating_add(missing), [("", uncounted)]);
+    tally.add(received.saturating_add(missing), [(NO_CAUSE, uncounted)]);
     tally
 }
 

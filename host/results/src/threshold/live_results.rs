@@ -29,13 +29,16 @@ pub fn add_part_results(
         let expression = evaluation.spec.expression();
         let live = live.iter().find(|live| live.expression == expression);
         results.push(match live.filter(|live| !outweighs(evaluation, live)) {
-            Some(live) => review(live.clone(), report),
+            Some(live) => review_live_result(live.clone(), report),
             None => (evaluation.to_threshold(), evaluation.finding(report)),
         });
     }
     let evaluated = Vec::from_iter(evaluations.iter().map(|own| own.spec.expression()));
     live.retain(|live| !evaluated.contains(&&*live.expression));
-    results.extend(live.into_iter().map(|live| review(live, report)));
+    results.extend(
+        live.into_iter()
+            .map(|live| review_live_result(live, report)),
+    );
     let (thresholds, findings): (Vec<_>, Vec<_>) = results.into_iter().unzip();
     report.thresholds = thresholds;
     report.findings.extend(findings.iter().flatten().cloned());
@@ -54,8 +57,9 @@ fn outweighs(whole_run: &Evaluation, live: &Threshold) -> bool {
     live.passed && whole_run.is_within_limit() && whole_run.decision != Decision::Pass
 }
 
-/// Only the whole run shows whether the load was delivered.
-fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) {
+/// Corrects the result of a window or an abort, and explains it if it is inconclusive. Only the whole run shows whether
+/// the load was delivered.
+fn review_live_result(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) {
     let Ok(spec) = ThresholdSpec::parse(&live.expression) else {
         return (live, None);
     };
@@ -69,11 +73,7 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
         return (whole_run.to_threshold(), whole_run.finding(report));
     }
     let generator = GeneratorEffect::of(scope);
-    let undelivered = generator
-        .filter(|generator| live.passed || !generator.is_load_delivered())
-        .and_then(|generator| generator.incomplete_load_reason())
-        .filter(|_| spec.is_load_threshold() && live.measured.is_some())
-        .filter(|_| live.passed || !is_certain_failure(&spec, scope))
+    let undelivered = undelivered_reason(&live, &spec, generator, scope)
         .and_then(|reason| Some((reason, threshold_cause(reason)?)));
     let explanation = match undelivered {
         Some((reason, cause)) => {
@@ -93,6 +93,23 @@ fn review(mut live: Threshold, report: &Report) -> (Threshold, Option<Finding>) 
         Finding::warning(code::THRESHOLD_INCONCLUSIVE, message)
     });
     (live, finding)
+}
+
+/// Returns the reason if an incomplete load makes the result inconclusive. A failure stands if the load was delivered, or
+/// if the failure is certain.
+fn undelivered_reason(
+    live: &Threshold,
+    spec: &ThresholdSpec,
+    generator: Option<GeneratorEffect>,
+    scope: &Report,
+) -> Option<Uncertainty> {
+    let generator = generator?;
+    if !live.passed && generator.is_load_delivered() {
+        return None;
+    }
+    let reason = generator.incomplete_load_reason()?;
+    let depends_on_load = spec.is_load_threshold() && live.measured.is_some();
+    (depends_on_load && (live.passed || !is_certain_failure(spec, scope))).then_some(reason)
 }
 
 /// The result of a window has only this cause instead of its bounds. `None` if the threshold has failed.

@@ -353,6 +353,7 @@ impl LatencyLimit {
             }
             estimate = count_as_worse(estimate, self.with_slow_work(population, slow), reason);
         }
+        // The remaining work may have any latency, so it widens the bounds instead of moving them.
         if let Some(reason) = missing.reason(population.noun, |cause| !counts_as_slow(cause)) {
             let is_timed = |cause| cause != MissingCause::Untimed;
             let without_untimed = self.with_slow_work(population, missing.sum(is_timed));
@@ -377,12 +378,14 @@ impl LatencyLimit {
         match self.statistic {
             _ if slow == 0.0 || !self.is_upper_bound() => 0.0,
             Statistic::Quantile(q) => {
+                // The slow work uses up a part of the tail above the quantile, and the slowest samples fill the rest. For
+                // example, if 4% of the work is slow, p90 leaves 6% of the work, or 6.25% of the samples: their p93.75.
                 // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
-                let slow_samples = (1.0 - q + 1e-9 - slow) / population.ratio(times.count);
-                if slow_samples < 0.0 {
+                let tail_of_samples = (1.0 - q + 1e-9 - slow) / population.ratio(times.count);
+                if tail_of_samples < 0.0 {
                     return f64::INFINITY;
                 }
-                let level = (1.0 - slow_samples).max(0.0);
+                let level = (1.0 - tail_of_samples).max(0.0);
                 let seconds = histogram::quantile_seconds(times, level).unwrap_or(f64::INFINITY);
                 seconds.min(times.max_ns as f64 / 1e9)
             }
@@ -418,10 +421,12 @@ impl LatencyLimit {
             .iter()
             .map(|(age, count)| age * *count as f64);
         let total = times.mean_ns / 1e9 * times.count as f64 + ages.sum::<f64>();
+        // At best, the objects in progress finish now, and the other work without a sample takes no time.
         let lowest_mean = total * population.ratio(1);
         population.count_pending(|_| exceeds(lowest_mean))
     }
 
+    /// Classifies the work without a latency. Objects in progress count as unfinished once they are overdue.
     fn missing(&self, population: &Population<'_>, failures: Failures) -> Missing {
         let overdue = self.count_overdue(population);
         let [mut timed_out, mut failed, unfinished, pending, untimed] = [

@@ -80,7 +80,8 @@ impl Selector {
         let mut measurements = Vec::new();
         for (index, phase) in measured::phases(&report.phases).enumerate() {
             let mut values = matching(&phase.metrics);
-            // The phase before the first is outside the threshold's scope.
+            // A gap between responses may continue from the previous phase. For the first phase, that one is outside the
+            // threshold's scope.
             if index > 0
                 && self.matches_name(metric::LONGEST_GAP.as_str())
                 && let ([gap], Some(continued)) =

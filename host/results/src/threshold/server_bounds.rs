@@ -44,6 +44,7 @@ impl Measurement {
 
 impl ThresholdSpec {
     pub(super) fn bound_by_scrapes(&self, mut estimate: Estimate, report: &Report) -> Estimate {
+        // True for a row that is only a bound, unless the threshold selects another instance or part.
         let is_selected_bound = |row: &Metric| {
             let differs = |key| (self.label(key).zip(row.label(key))).is_some_and(|(a, b)| a != b);
             row.label(BOUND_LABEL).is_some() && !["instance", "part"].into_iter().any(differs)
@@ -61,13 +62,17 @@ impl ThresholdSpec {
         if !precedes_run && report.facts.has(ConditionKind::ServerSeriesOmitted) {
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::OmittedSeries);
         }
-        let ratio = |name| run_result::named(report, name).fold(0.0, |_, ratio| ratio.value);
-        let may_have_unscraped = ratio(UNCOUNTED_LOAD) > MAX_UNCOUNTED_LOAD;
+        let last_value = |name| {
+            run_result::named(report, name)
+                .last()
+                .map_or(0.0, |row| row.value)
+        };
+        let may_have_unscraped = last_value(UNCOUNTED_LOAD) > MAX_UNCOUNTED_LOAD;
         if may_have_unscraped && !precedes_run && self.label("instance").is_none() {
             estimate = estimate.widen(value, f64::INFINITY, Uncertainty::LateScrape);
         } else if self.is_kind(Kind::Total) {
             // This extrapolation assumes a steady load.
-            let covered = (1.0 - ratio(LOAD_BEFORE_SCRAPE)).max(f64::EPSILON);
+            let covered = (1.0 - last_value(LOAD_BEFORE_SCRAPE)).max(f64::EPSILON);
             estimate = estimate.widen(value, value / covered, Uncertainty::LateScrape);
         }
         // An instance has no first or last scrape, or one of the merged runs has no scrapes.
@@ -77,6 +82,12 @@ impl ThresholdSpec {
         if self.is_on_server_intervals() && has_bound(metric::SERVER_INTERVAL_CORES_USED) {
             estimate = estimate.widen(value.min(worst), value.max(worst), Uncertainty::ScrapeGap);
         }
+        self.bound_by_timeouts(estimate, report)
+    }
+
+    /// Removes the upper bound of a server's latency if more requests timed out than its quantile allows.
+    fn bound_by_timeouts(&self, mut estimate: Estimate, report: &Report) -> Estimate {
+        let value = estimate.value;
         // A server counts a request only when it ends. Of the failed requests, only timeouts have a sample.
         let requests = &report.overall;
         let timeouts = (requests.service_time.count).saturating_sub(requests.succeeded);

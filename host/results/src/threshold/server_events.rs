@@ -1,4 +1,6 @@
 //! The server-side counters that a report omits if their event did not occur.
+//!
+//! Such a counter is 0 only if the scrapes would have found the event. Otherwise, a threshold on it has no samples.
 
 use kperf_formats::report_names::MetricName;
 use kperf_report::Report;
@@ -8,58 +10,81 @@ use crate::names::{OTHERS, metric};
 
 type Name = &'static MetricName<'static>;
 
-/// The name of a counter, the labels that it shares with other metrics, and those metrics. Any one of them shows that
-/// the scrapes would have found the event.
-type Event = (Name, &'static [&'static str], &'static [Name]);
+/// A counter that a report has only if its event occurred.
+pub(super) struct Event {
+    counter: Name,
+    /// The labels that the counter shares with its witnesses.
+    shared_labels: &'static [&'static str],
+    /// Any one of these metrics shows that the scrapes would have found the event.
+    witnesses: &'static [Name],
+}
 
 const RESOURCES: &[Name] = &[metric::SERVER_REQUESTS, metric::SERVER_OBJECTS];
 const APF: &[Name] = &[metric::SERVER_SEATS, metric::SERVER_QUEUE_WAIT];
 const ETCD_OPERATIONS: [&str; 5] = ["create", "delete", "get", "list", "update"];
 const EVENTS: [Event; 8] = [
-    (
-        metric::SERVER_ETCD_REQUESTS,
-        &["type"],
-        &[metric::SERVER_ETCD_REQUESTS, metric::SERVER_STORAGE_SIZE],
-    ),
-    (
-        metric::SERVER_REQUESTS_FAILED,
-        &["verb", "resource"],
-        &[metric::SERVER_REQUESTS],
-    ),
-    (metric::SERVER_TERMINATED_WATCHERS, &["resource"], RESOURCES),
-    (
-        metric::SERVER_WATCH_CACHE_INITIALIZATIONS,
-        &["resource"],
-        RESOURCES,
-    ),
-    (
-        metric::SERVER_RESTARTED,
-        &["instance"],
-        &[metric::SERVER_ANSWERED],
-    ),
+    Event {
+        counter: metric::SERVER_ETCD_REQUESTS,
+        shared_labels: &["type"],
+        witnesses: &[metric::SERVER_ETCD_REQUESTS, metric::SERVER_STORAGE_SIZE],
+    },
+    Event {
+        counter: metric::SERVER_REQUESTS_FAILED,
+        shared_labels: &["verb", "resource"],
+        witnesses: &[metric::SERVER_REQUESTS],
+    },
+    Event {
+        counter: metric::SERVER_TERMINATED_WATCHERS,
+        shared_labels: &["resource"],
+        witnesses: RESOURCES,
+    },
+    Event {
+        counter: metric::SERVER_WATCH_CACHE_INITIALIZATIONS,
+        shared_labels: &["resource"],
+        witnesses: RESOURCES,
+    },
+    Event {
+        counter: metric::SERVER_RESTARTED,
+        shared_labels: &["instance"],
+        witnesses: &[metric::SERVER_ANSWERED],
+    },
     // Both come from the metrics of the Go runtime.
-    (
-        metric::SERVER_MEMORY_SHORT,
-        &["instance"],
-        &[metric::SERVER_CORES],
-    ),
-    (metric::SERVER_REJECTED, &["priority_level"], APF),
-    (metric::SERVER_REJECTED_SUM, &[], APF),
+    Event {
+        counter: metric::SERVER_MEMORY_SHORT,
+        shared_labels: &["instance"],
+        witnesses: &[metric::SERVER_CORES],
+    },
+    Event {
+        counter: metric::SERVER_REJECTED,
+        shared_labels: &["priority_level"],
+        witnesses: APF,
+    },
+    Event {
+        counter: metric::SERVER_REJECTED_SUM,
+        shared_labels: &[],
+        witnesses: APF,
+    },
 ];
 
 impl Selector {
     pub(super) fn server_event(&self) -> Option<Event> {
         EVENTS
             .into_iter()
-            .find(|(name, ..)| self.matches_name(name))
+            .find(|event| self.matches_name(event.counter))
     }
 
     /// True if the scrapes would have found the selected event. Another metric must have the selected labels, so that
     /// a misspelt label never passes.
     pub(super) fn is_observed_server_event(&self, report: &Report) -> bool {
-        let Some((name, labels, witnesses)) = self.server_event() else {
+        let Some(Event {
+            counter: name,
+            shared_labels,
+            witnesses,
+        }) = self.server_event()
+        else {
             return false;
         };
+        // The witnesses need not have a label whose value is known to be valid.
         let mut shared = self.clone();
         shared.labels.retain(|(key, value)| {
             let is_error_status = value.len() == 3 && matches!(value.parse(), Ok(400..600_u16));
@@ -76,19 +101,28 @@ impl Selector {
         if name == metric::SERVER_REJECTED && report.metric(name).is_none() {
             shared.labels.retain(|(key, _)| key != "flow_schema");
         }
-        // A restart loses the events since the last scrape.
-        let may_be_lost = name != metric::SERVER_RESTARTED
-            && report.metric(metric::SERVER_RESTARTED).is_some()
-            || run_result::named(report, name)
-                .any(|row| row.label("resource").or(row.label("type")) == Some(OTHERS))
-            || name == metric::SERVER_REJECTED && omits_rejections(report);
+        let may_be_lost = may_have_lost_events(name, report);
         let mut rows = witnesses
             .iter()
             .flat_map(|witness| run_result::named(report, witness));
         !may_be_lost
-            && (shared.labels.iter()).all(|(key, _)| labels.contains(&key.as_str()))
+            && (shared.labels.iter()).all(|(key, _)| shared_labels.contains(&key.as_str()))
             && rows.any(|row| shared.has_labels(&row.labels))
     }
+}
+
+/// True if the report may lack an event of this counter although it occurred.
+fn may_have_lost_events(name: Name, report: &Report) -> bool {
+    // A restart loses the events since the last scrape.
+    let is_lost_by_restart =
+        name != metric::SERVER_RESTARTED && report.metric(metric::SERVER_RESTARTED).is_some();
+    let may_be_among_others = || {
+        run_result::named(report, name)
+            .any(|row| row.label("resource").or(row.label("type")) == Some(OTHERS))
+    };
+    is_lost_by_restart
+        || may_be_among_others()
+        || name == metric::SERVER_REJECTED && omits_rejections(report)
 }
 
 /// A report limits the number of rows of a metric.

@@ -30,38 +30,38 @@ impl<'a> OwnLimits<'a> {
     }
 
     /// Returns true if a threshold counts the requests of the series that failed with this error class.
-    pub(super) fn count_requests(&self, series: &Series, class: &str) -> bool {
-        self.count_class(series, class)
+    pub(super) fn covers_requests(&self, series: &Series, class: &str) -> bool {
+        self.covers_class(series, class)
             || self.workflows.iter().any(|workflow| {
                 let reasons = step_reasons(&workflow.name, series, class);
-                (reasons.iter()).any(|reason| self.count_reason(&workflow.name, reason))
+                (reasons.iter()).any(|reason| self.covers_reason(&workflow.name, reason))
             })
     }
 
     /// Returns true if a threshold counts the iterations of the workflow that failed for this reason.
-    pub(super) fn count_iterations(&self, workflow: &str, reason: &str) -> bool {
-        self.count_reason(workflow, reason)
+    pub(super) fn covers_iterations(&self, workflow: &str, reason: &str) -> bool {
+        self.covers_reason(workflow, reason)
             || self.phase.series.iter().any(|series| {
                 series.errors.keys().any(|class| {
                     let reasons = step_reasons(workflow, series, class);
-                    reasons.iter().any(|own| own == reason) && self.count_class(series, class)
+                    reasons.iter().any(|own| own == reason) && self.covers_class(series, class)
                 })
             })
     }
 
-    pub(super) fn count_unknown_fields(&self, series: &Series) -> bool {
+    pub(super) fn covers_unknown_fields(&self, series: &Series) -> bool {
         (self.specs.iter())
             .any(|spec| spec.is_on(counter::UNKNOWN_FIELD_WRITES) && spec.includes(series))
     }
 
-    fn count_class(&self, series: &Series, class: &str) -> bool {
+    fn covers_class(&self, series: &Series, class: &str) -> bool {
         self.specs.iter().any(|spec| {
             let has_status = (spec.status()).is_some_and(|code| class == format!("http/{code}"));
             (spec.is_on_errors() || has_status) && spec.includes(series)
         })
     }
 
-    fn count_reason(&self, workflow: &str, reason: &str) -> bool {
+    fn covers_reason(&self, workflow: &str, reason: &str) -> bool {
         let failure = labels([(NAME_LABEL, workflow), (REASON_LABEL, reason)]);
         (self.specs.iter())
             .any(|spec| spec.is_on_workflow_failures() && spec.selector().has_labels(&failure))
