@@ -1,4 +1,7 @@
 //! Finds the columns that are linear in a numeric factor.
+//!
+//! A factor is a name that an experiment varies, and a level is one of its values. The rise of a line is its change from
+//! the lowest level to the highest.
 
 use run_result::{
     experiment::{Cell, Factor, Slope, Table},
@@ -61,7 +64,8 @@ impl Line {
         let fit = LineFit::new(&levels)?;
         let rise = fit.slope.abs() * (levels.last()?.x - levels.first()?.x);
         let mean = levels.iter().map(|level| level.scale.abs()).sum::<f64>() / levels.len() as f64;
-        // With levels such as 10, 100 and 10,000, any curve is close to the line. So each residual is also limited by its value.
+        // With levels such as 10, 100 and 10,000, any curve is close to the line. So each residual is also limited to a
+        // fifth of its value.
         let is_on_line = |level: &Level| {
             fit.residual(level.x, level.scale).abs()
                 <= (MAX_RESIDUAL * rise).min(level.scale.abs() / 5.0)
@@ -69,6 +73,7 @@ impl Line {
         if rise <= MIN_RISE * mean || !levels.iter().all(is_on_line) {
             return None;
         }
+        // The slope is significant only if its confidence interval excludes 0.
         let margin = Some(fit.margin(alpha)).filter(|margin| *margin < fit.slope.abs())?;
         Some(Slope {
             column,
@@ -105,6 +110,7 @@ pub(super) fn describe(table: &Table, column: usize) -> Vec<String> {
     for ((factor, is_rising), mut slopes) in groups {
         let (step, per_step) = step(&table.factors[factor]);
         slopes.sort_by(|a, b| a.slope.abs().total_cmp(&b.slope.abs()));
+        // The flattest and the steepest slope.
         let mut ends = Vec::from([slopes[0], slopes[slopes.len() - 1]].map(|slope| {
             format_value(slope.slope.abs() * step, &column.unit)
                 + &super::other_levels(table, &table.rows[slope.rows[0]], factor)

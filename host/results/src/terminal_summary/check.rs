@@ -14,29 +14,70 @@ use crate::{
 };
 
 const QUANTILES: [f64; 2] = [0.5, 0.99];
+const ALL_ROWS: usize = usize::MAX;
 const NEGLIGIBLE_SHARE: f64 = 0.1;
-/// The series of the profile in display order, each with its title, and with the verb and the resource of its SLO.
-const OPERATIONS: [(&str, &str, [&str; 2]); 6] = [
-    ("get", "get", ["GET", "configmaps"]),
-    ("list", "list", ["LIST", "configmaps"]),
-    ("lifecycle/create", "create", ["POST", "configmaps"]),
-    ("patch", "patch", ["PATCH", "configmaps"]),
-    ("lifecycle/delete", "delete", ["DELETE", "configmaps"]),
-    ("pod admission", "pod admission", ["POST", "pods"]),
+
+/// A series of the profile of `check`.
+struct Operation {
+    series: &'static str,
+    title: &'static str,
+    /// The labels of the operation's SLO.
+    verb: &'static str,
+    resource: &'static str,
+}
+
+/// In display order.
+const OPERATIONS: [Operation; 6] = [
+    Operation {
+        series: "get",
+        title: "get",
+        verb: "GET",
+        resource: "configmaps",
+    },
+    Operation {
+        series: "list",
+        title: "list",
+        verb: "LIST",
+        resource: "configmaps",
+    },
+    Operation {
+        series: "lifecycle/create",
+        title: "create",
+        verb: "POST",
+        resource: "configmaps",
+    },
+    Operation {
+        series: "patch",
+        title: "patch",
+        verb: "PATCH",
+        resource: "configmaps",
+    },
+    Operation {
+        series: "lifecycle/delete",
+        title: "delete",
+        verb: "DELETE",
+        resource: "configmaps",
+    },
+    Operation {
+        series: "pod admission",
+        title: "pod admission",
+        verb: "POST",
+        resource: "pods",
+    },
 ];
 
 /// Returns the measured operations, each with its title.
 pub(crate) fn operations(report: &Report) -> impl Iterator<Item = (&str, &Series)> {
-    OPERATIONS.iter().filter_map(|(name, title, _)| {
+    OPERATIONS.iter().filter_map(|operation| {
         let series = report.series.iter().find(|series| {
-            series.name.trim_end_matches(READ_ONLY_SUFFIX) == *name && series.sent > 0
+            series.name.trim_end_matches(READ_ONLY_SUFFIX) == operation.series && series.sent > 0
         })?;
-        let is_read_only = series.name != *name;
+        let is_read_only = series.name != operation.series;
         Some((
             if is_read_only {
                 series.name.as_str()
             } else {
-                *title
+                operation.title
             },
             series,
         ))
@@ -53,6 +94,7 @@ pub(super) fn pass_reason(report: &Report) -> String {
         .distributions
         .iter()
         .any(|latency| latency.name == metric::WATCH_DELIVERY);
+    // The delivery of watch events counts as one more operation.
     match OPERATIONS.len() - measured + usize::from(!has_deliveries) {
         0 => reason,
         skipped => format!("{reason}, {skipped} not measured"),
@@ -99,7 +141,7 @@ pub(super) fn write_measurements(report: &Report, out: &mut Layout) {
     let rows: Vec<Row> = operations.chain(deliveries).collect();
     let mut headers = vec!["count", "failed", "p50", "p99", "most time (mean)"];
     headers.truncate(rows.iter().map(|row| row.cells.len()).max().unwrap_or(0));
-    out.limited_table(Table::new("Latency", &headers, rows), usize::MAX);
+    out.limited_table(Table::new("Latency", &headers, rows), ALL_ROWS);
 
     let mut fields = loads::error_fields(report, &report.overall, out);
     let round_trip = report
@@ -160,13 +202,16 @@ pub(super) fn write_thresholds(report: &Report, out: &mut Layout) {
         row
     };
     let mut rows: Vec<Row> = results.into_iter().map(to_row).collect();
+    // The passed SLOs now have the same name.
     rows.dedup_by(|next, previous| next.name == previous.name);
-    out.limited_table(Table::new("Thresholds", &[], rows), usize::MAX);
+    out.limited_table(Table::new("Thresholds", &[], rows), ALL_ROWS);
 }
 
 /// Replaces the selector of an SLO with the title of its operation.
 fn slo_title(slo: &ThresholdSpec) -> Option<String> {
-    let call = [slo.label("verb")?, slo.label("resource")?];
-    let (_, title, _) = OPERATIONS.iter().find(|(_, _, other)| *other == call)?;
+    let (verb, resource) = (slo.label("verb")?, slo.label("resource")?);
+    let Operation { title, .. } = OPERATIONS
+        .iter()
+        .find(|operation| operation.verb == verb && operation.resource == resource)?;
     Some(format!("{title}{}", slo.expression().rsplit_once('}')?.1))
 }

@@ -81,7 +81,10 @@ fn grids_by_variant(formatted: &FormattedTable<'_>) -> Vec<Vec<GridColumn>> {
         })
     };
     // An interval on a line of its own is easier to read than a broken name, so the names get their space first.
-    let needed = groups(0).map(|group| GridColumn::total_width(&group)).max();
+    let narrowest_groups = groups(0);
+    let needed = narrowest_groups
+        .map(|group| GridColumn::total_width(&group))
+        .max();
     let names = variant_columns(
         table,
         &Vec::from_iter(&table.rows),
@@ -103,6 +106,7 @@ fn grid_by_metric(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> {
     let table = formatted.table;
     let cells = Vec::from_iter(formatted.columns.iter().flatten());
     let rows = Vec::from_iter(cells.iter().map(|cell| cell.row));
+    // Only the first row of each metric has its title.
     let titles = table.columns.iter().flat_map(|column| {
         let mut titles = vec![(String::new(), Tone::Plain); table.rows.len().saturating_sub(1)];
         titles.insert(0, (column.title.clone(), Tone::Plain));
@@ -129,11 +133,13 @@ fn variant_columns(table: &Table, rows: &[&Row], max_width: usize) -> Vec<GridCo
     if GridColumn::total_width(&columns) > max_width {
         let names = rows().map(|row| plain(table.variant_name(row)));
         let names = GridColumn::new("variant", max_width.saturating_sub(RESERVED_WIDTH), names);
+        // Replace the factors, and keep the last column, `n`.
         columns.splice(..columns.len() - 1, names.map(GridColumn::align_left));
     }
     columns
 }
 
+/// Returns the columns of one metric: its estimates, their intervals, and the changes from the baseline.
 fn value_columns(title: &str, cells: &[&FormattedCell<'_>], max_width: usize) -> Vec<GridColumn> {
     let estimates = cells
         .iter()
@@ -167,6 +173,7 @@ fn value_columns(title: &str, cells: &[&FormattedCell<'_>], max_width: usize) ->
     columns
 }
 
+/// Returns the reason in the result line, such as `2 regressions; 1 of 6 runs failed`.
 pub(super) fn result_reason(report: &Report, table: &Table, result: RunResult) -> String {
     let rows = || table.rows.iter();
     let total: usize = rows().map(|row| row.runs.len()).sum();

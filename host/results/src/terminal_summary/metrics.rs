@@ -23,9 +23,8 @@ const MAX_DISTRIBUTIONS: usize = 16;
 pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
     let descriptors = Descriptors::from_report(report);
     let count_missing = |latency: &Distribution| {
-        latency
-            .missing
-            .saturating_add(count_absent(latency, report).0)
+        let (certainly_absent, _) = count_absent(latency, report);
+        latency.missing.saturating_add(certainly_absent)
     };
     let mut distributions: Vec<&Distribution> = report
         .distributions
@@ -36,6 +35,7 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .filter(|distribution| out.is_verbose() || !is_detail(distribution, &descriptors))
         .collect();
     if !out.is_verbose() {
+        // Of a search, show only the highest passing step and the lowest failing step.
         let bounds = Step::bounds(&Step::from_report(report));
         distributions.retain(|latency| {
             bounds.is_empty()
@@ -85,7 +85,7 @@ fn is_detail(latency: &Distribution, descriptors: &Descriptors) -> bool {
 pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     let is_search = report.metrics.iter().any(Step::covers);
     let descriptors = Descriptors::from_report(report);
-    let is_detail = |metric: &Metric| {
+    let is_verbose_only = |metric: &Metric| {
         let visibility = descriptors.get(&metric.name).summary;
         visibility == Visibility::Verbose
             // The metrics of single steps would displace the result of a search.
@@ -107,7 +107,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
                 && !component::covers(metric)
                 && !Breakdown::covers(metric)
                 && !Impact::covers(metric)
-                && (out.is_verbose() || !is_detail(metric))
+                && (out.is_verbose() || !is_verbose_only(metric))
         })
         .collect();
     let names = metrics

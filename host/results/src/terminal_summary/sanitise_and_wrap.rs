@@ -32,6 +32,7 @@ fn strip_keyword<'a>(text: &'a str, keyword: &str) -> Option<&'a str> {
     })
 }
 
+/// Replaces `RESULT:` with `"RESULT":`. It splits at `R`, because zero-width characters may interrupt the keyword.
 fn quote_result(text: &str) -> String {
     let mut parts = text.split('R');
     let mut quoted = parts.next().unwrap_or_default().to_owned();
@@ -112,13 +113,14 @@ fn phrases(text: &str, limit: usize) -> Vec<String> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let mut is_in_code = false;
     let groups = words.split_inclusive(|word| {
+        // An odd number of backticks opens or closes a command.
         is_in_code ^= word.matches('`').count() % 2 == 1;
         !is_in_code && !is_number(word)
     });
     let mut phrases = Vec::new();
     for group in groups {
         let whole = group.join(" ");
-        // The first line of a split command may be valid for another cluster.
+        // Never split a `kperf-host` command: without its last flags, it may be valid for another cluster.
         if width(&whole) <= limit
             || whole.starts_with("`kperf-host ") && whole.matches('`').count() == 2
         {
