@@ -91,18 +91,19 @@ impl Observation {
         let Some(period) = self.period.lock().clone() else {
             return;
         };
+        // The start has already been confirmed.
         if self.can_abort.swap(true, Relaxed) {
             return;
         }
         self.profiles.start();
         let can_abort = Arc::clone(&self.can_abort);
         let (thresholds, start) = (thresholds.clone(), Instant::now());
-        let mut unchecked = thresholds.run_specs();
+        let mut not_yet_warned = thresholds.run_specs();
         period.on_round(move |metrics| {
             if !can_abort.load(Relaxed) {
                 return;
             }
-            unchecked.retain(|spec| {
+            not_yet_warned.retain(|spec| {
                 let problem = spec.type_problem(metrics);
                 problem
                     .inspect(|problem| tracing::warn!("a threshold cannot be evaluated: {problem}"))

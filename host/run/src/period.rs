@@ -32,7 +32,14 @@ pub struct Period {
     thresholds: LiveThresholds,
     components: Option<Arc<Observation>>,
     servers: Arc<OnceLock<ObserverHandle>>,
-    bounds: Arc<Mutex<(SystemTime, Option<SystemTime>)>>,
+    bounds: Arc<Mutex<Bounds>>,
+}
+
+#[derive(Clone, Copy)]
+struct Bounds {
+    start: SystemTime,
+    /// `None` until the period is closed.
+    end: Option<SystemTime>,
 }
 
 impl Period {
@@ -41,7 +48,10 @@ impl Period {
             thresholds,
             components,
             servers: Arc::default(),
-            bounds: Arc::new(Mutex::new((SystemTime::now(), None))),
+            bounds: Arc::new(Mutex::new(Bounds {
+                start: SystemTime::now(),
+                end: None,
+            })),
         }
     }
 
@@ -73,6 +83,7 @@ impl Period {
                 }
             }
             Opening::At(start) => {
+                // `latest` is the start, or now if the start has passed. `scheduled` is the start in both cases.
                 let delay = start.duration_since(SystemTime::now()).unwrap_or_default();
                 let latest = Instant::now() + delay;
                 scheduled = latest.checked_sub(start.elapsed().unwrap_or_default());
@@ -85,7 +96,7 @@ impl Period {
         if let Some(components) = &self.components {
             components.begin(scheduled).await;
         }
-        self.bounds.lock().0 = SystemTime::now();
+        self.bounds.lock().start = SystemTime::now();
     }
 
     pub fn confirm_start(&self) {
@@ -113,7 +124,7 @@ impl Period {
 
     /// Takes the last values now. They count unless [`Self::resume`] follows.
     pub async fn close_provisionally(&self) {
-        self.bounds.lock().1 = Some(SystemTime::now());
+        self.bounds.lock().end = Some(SystemTime::now());
         // The components come first, because the API server may be one of them and is busy with its scrape.
         if let Some(components) = &self.components {
             components.profiles.stop();
@@ -128,7 +139,7 @@ impl Period {
     }
 
     pub fn resume(&self) {
-        self.bounds.lock().1 = None;
+        self.bounds.lock().end = None;
         if let Some(components) = &self.components {
             components.resume();
         }
@@ -139,7 +150,7 @@ impl Period {
 
     /// Does not wait for the last values. Only the first call has an effect.
     pub fn close(&self) {
-        self.bounds.lock().1.get_or_insert_with(SystemTime::now);
+        self.bounds.lock().end.get_or_insert_with(SystemTime::now);
         if let Some(components) = &self.components {
             components.end();
         }
@@ -147,11 +158,14 @@ impl Period {
 
     /// Adopts the period that other processes have measured.
     pub fn set_bounds(&self, start: SystemTime, end: SystemTime) {
-        *self.bounds.lock() = (start, Some(end));
+        *self.bounds.lock() = Bounds {
+            start,
+            end: Some(end),
+        };
     }
 
     pub fn bounds(&self) -> (SystemTime, SystemTime) {
-        let (start, end) = *self.bounds.lock();
+        let Bounds { start, end } = *self.bounds.lock();
         (start, end.unwrap_or_else(SystemTime::now))
     }
 

@@ -76,7 +76,8 @@ pub(super) fn print_components(
     Ok(())
 }
 
-/// Returns 0 if the user has none of the permissions, or if they cannot be reviewed.
+/// Returns the index of the first permitted grant. Returns 0 if the user has none of the permissions, or if they cannot
+/// be reviewed.
 async fn first_permitted(grants: &[String], inspector: &mut Inspector) -> usize {
     for (index, grant) in grants.iter().enumerate() {
         let mut intents = Intents::default();

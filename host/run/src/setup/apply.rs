@@ -39,7 +39,7 @@ const NEW_CRD_PERIOD: Duration = Duration::from_secs(5);
 
 /// Receives the progress of a set-up.
 pub trait SetupListener: Sync {
-    /// `total` is 0 for a wait.
+    /// `done` and `total` count the objects of the whole set-up. Both are 0 for a wait.
     fn on_progress(&self, status: &str, done: u64, total: u64);
     fn on_existing_object(&self, message: String);
     /// Called for each manifest, even if the creation has failed.
@@ -85,7 +85,7 @@ impl Setup {
         }
         // The user wrote the set-up, so it needs no grants.
         let session = &Arc::new(session.without_grant_checks().with_strict_fields());
-        let mut settled_at = Instant::now();
+        let mut crds_settled_at = Instant::now();
         let total: u64 = self.templates().map(|template| template.count).sum();
         let mut done = 0;
         for (position, step) in self.steps.iter().enumerate() {
@@ -134,12 +134,12 @@ impl Setup {
                     done += template.count;
                     let created = created.map_err(at(template.location()))?;
                     if created > 0 && template.first().kind == CRD_KIND && !is_simulator {
-                        settled_at = Instant::now() + NEW_CRD_PERIOD;
+                        crds_settled_at = Instant::now() + NEW_CRD_PERIOD;
                     }
                 }
             }
         }
-        let remaining = settled_at.saturating_duration_since(Instant::now());
+        let remaining = crds_settled_at.saturating_duration_since(Instant::now());
         if !remaining.is_zero() {
             listener.on_progress(
                 "setup: waiting until new CRDs are served without delay",
@@ -278,6 +278,7 @@ async fn create(
     let first = template.first();
     let resource = session.resource(&first.api_version, &first.kind).await?;
     let is_crd = first.kind == CRD_KIND;
+    // The copies to create: all but the run's namespace, and the namespaces and CRDs that already exist.
     let mut indices: Vec<u64> = Vec::new();
     for index in 0..template.count {
         if is_crd || resource.is("", "namespaces") {

@@ -314,10 +314,12 @@ async fn finish(
             ));
         }
     };
+    // Without a redaction, `serialise` returns the same reports twice.
     let is_redacted = !Arc::ptr_eq(&reports, &redacted);
     exporters.sort_by_key(write_order);
     let remote_count = exporters.iter().filter(|output| output.is_remote).count();
     let grace = SHUTDOWN_GRACE / u32::try_from(remote_count.max(1)).unwrap_or(u32::MAX);
+    // Each written output is stored with the number of failures that preceded it, and that it therefore shows.
     let (mut written, mut failures) = (Vec::new(), Vec::new());
     let mut failed_deliveries = 0;
     for output in exporters {
@@ -357,8 +359,9 @@ async fn finish(
     });
     let written_paths = Vec::from_iter(written.iter().filter_map(|(output, _)| output.path()));
     let (run_id, mut warnings) = (run_id.unwrap_or_default(), Vec::new());
-    for (output, shown_failures) in written {
-        if let Some((failed, _)) = failures.get(shown_failures)
+    // Write an output again if a later output has failed.
+    for (output, shown_failure_count) in written {
+        if let Some((failed, _)) = failures.get(shown_failure_count)
             && let Err(error) = rewrite(&output, &run_id, &reports, invocation).await
         {
             let name = output.name;
