@@ -34,6 +34,8 @@ const COMPATIBILITY_CHARS: usize = 32;
 const EXTENSION: &str = "code";
 /// Maximum total size of all entries.
 const MAX_BYTES: u64 = 1 << 30;
+/// Maximum size of the buffer that is allocated before an entry is read.
+const MAX_PREALLOCATED_BYTES: usize = 1 << 28;
 
 /// Who may access a directory of compiled code and its entries.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -217,7 +219,12 @@ pub fn evict_oldest(
         if total <= max_bytes {
             break;
         }
-        if path != keep && (!is_entry(&path) || fs::remove_file(&path).is_ok()) {
+        if path == keep {
+            continue;
+        }
+        // A user's file with the name of an entry stays, but no longer counts towards the total.
+        let is_users_file = !is_entry(&path);
+        if is_users_file || fs::remove_file(&path).is_ok() {
             total = total.saturating_sub(size);
         }
     }
@@ -272,11 +279,11 @@ fn open_entry(path: &Path, visibility: Visibility) -> io::Result<File> {
     Ok(file)
 }
 
-/// Reads the code of an entry, after checking its header, checksum, owner and mode.
+/// Checks the header, checksum, owner and mode of an entry. Returns the whole entry, including the header.
 fn read_entry(path: &Path, visibility: Visibility) -> io::Result<Vec<u8>> {
     let mut file = open_entry(path, visibility)?;
     let length = usize::try_from(file.metadata()?.len()).unwrap_or(0);
-    let mut entry = Vec::with_capacity(length.min(1 << 28));
+    let mut entry = Vec::with_capacity(length.min(MAX_PREALLOCATED_BYTES));
     file.read_to_end(&mut entry)?;
     let content = entry
         .strip_prefix(MAGIC)
@@ -298,6 +305,7 @@ fn compatibility_hash(engine: &Engine) -> String {
         fn write(&mut self, bytes: &[u8]) {
             self.0.update(bytes);
         }
+        // Unused: the digest comes from the context.
         fn finish(&self) -> u64 {
             0
         }

@@ -59,7 +59,11 @@ impl fmt::Display for ConfigError {
 
 impl std::error::Error for ConfigError {}
 
-/// The library requires a URL for each schema.
+/// Maximum number of problems that a child process returns; more would not help the user.
+const MAX_PROBLEMS: usize = 100;
+const MAX_MESSAGE_BYTES: usize = 2000;
+
+/// The validation library, boon, requires a URL for each schema.
 const SCHEMA_URL: &str = "kperf:///schema";
 /// The library skips the metaschema for a schema whose URL has the host `json-schema.org`. Compiling the metaschema would
 /// take an eighth of the CPU time of a short run. Nothing is fetched from this URL.
@@ -199,6 +203,7 @@ impl Schema {
         runner: &SubprocessRunner,
         limits: ProcessLimits,
     ) -> Result<Vec<ConfigProblem>, String> {
+        // Two JSON values in a row, which `run_validation_task` reads as a stream.
         let input = format!("{}{config}", self.document);
         let output = runner
             .run(Task::CheckConfig, input.as_bytes(), limits)
@@ -226,12 +231,16 @@ impl Schema {
             None => Err("unexpected end of input".to_owned()),
         };
         let (document, config) = (next()?, next()?);
-        // Send at most 100 problems; more would not help the user.
         let problems: Vec<_> = Self::new(document)
             .validate(&config)?
             .into_iter()
-            .take(100)
-            .map(|problem| json!([problem.pointer, one_line(&problem.message, 2000)]))
+            .take(MAX_PROBLEMS)
+            .map(|problem| {
+                json!([
+                    problem.pointer,
+                    one_line(&problem.message, MAX_MESSAGE_BYTES)
+                ])
+            })
             .collect();
         Ok(Value::Array(problems).to_string().into_bytes())
     }
@@ -247,7 +256,7 @@ impl Schema {
     }
 }
 
-/// `x-default-unless` lists the keys with which a property has no default.
+/// True if `object` sets a key that the property's `x-default-unless` lists. The property's default then does not apply.
 fn is_default_replaced(property: &Value, object: &serde_json::Map<String, Value>) -> bool {
     let keys = property["x-default-unless"]
         .as_array()

@@ -52,7 +52,8 @@ pub(crate) fn add_to_linker(
                 format!("the plugin imports too many functions and types (limit: {MAX_ITEMS})");
             return Err(wasmtime::Error::msg(message));
         }
-        let mut is_new = |resource: ResourceType| {
+        // Returns true if the resource is listed for the first time.
+        let mut record_resource = |resource: ResourceType| {
             let is_new = !defined.contains(&resource);
             defined.push(resource);
             is_new
@@ -63,7 +64,8 @@ pub(crate) fn add_to_linker(
         {
             for (_, export) in instance.exports(&engine) {
                 if let ComponentItem::Resource(resource) = export.ty {
-                    is_new(resource);
+                    // An allowed interface defines this resource, so it must not get a stub later.
+                    record_resource(resource);
                 }
             }
             continue;
@@ -71,7 +73,7 @@ pub(crate) fn add_to_linker(
         let mut linker_instance = linker.instance(interface)?;
         for (name, export) in instance.exports(&engine) {
             match export.ty {
-                ComponentItem::Resource(resource) if is_new(resource) => {
+                ComponentItem::Resource(resource) if record_resource(resource) => {
                     linker_instance.resource(
                         name,
                         ResourceType::host::<StubResource>(),
@@ -88,7 +90,8 @@ pub(crate) fn add_to_linker(
     Ok(())
 }
 
-/// Defines a function that returns an error or an empty result; where its type allows neither, it traps.
+/// Defines a denied function. A WASI function returns an error or an empty result, and traps if its type allows neither.
+/// A function of a `kperf:` interface always traps.
 fn define_stub(
     instance: &mut LinkerInstance<'_, Guest>,
     interface: &str,

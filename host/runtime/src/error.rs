@@ -34,7 +34,11 @@ impl fmt::Display for Phase {
 /// `Display` prints one sentence with the plugin, the phase, the reason and a hint. [`Error::source`] has the
 /// underlying causes. Plugin-supplied text is truncated, and its control characters are replaced.
 #[derive(Clone)]
-pub struct PluginError(Box<PluginErrorDetails>, Option<Box<Cause>>);
+pub struct PluginError {
+    details: Box<PluginErrorDetails>,
+    /// `details.causes` as a linked list, which [`Error::source`] needs.
+    cause: Option<Box<Cause>>,
+}
 
 #[derive(Clone, Debug)]
 struct Cause {
@@ -120,33 +124,36 @@ impl PluginError {
                 next,
             }))
         });
-        Self(Box::new(details), chain)
+        Self {
+            details: Box::new(details),
+            cause: chain,
+        }
     }
 
     #[must_use]
     pub fn details(&self) -> &PluginErrorDetails {
-        &self.0
+        &self.details
     }
 
     #[must_use]
     pub fn code(&self) -> &'static str {
-        self.0.code
+        self.details.code
     }
 
     #[must_use]
     pub fn phase(&self) -> Option<Phase> {
-        self.0.phase
+        self.details.phase
     }
 
     pub(crate) fn with_hint(mut self, hint: impl Into<String>) -> Self {
-        self.0.hint = Some(hint.into());
+        self.details.hint = Some(hint.into());
         self
     }
 }
 
 impl fmt::Display for PluginError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let details = &*self.0;
+        let details = &*self.details;
         write!(f, "plugin {}", details.plugin)?;
         if let Some(version) = &details.version {
             write!(f, " {version}")?;
@@ -182,13 +189,13 @@ impl fmt::Display for PluginError {
 
 impl fmt::Debug for PluginError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        self.details.fmt(f)
     }
 }
 
 impl Error for PluginError {
     fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.1.as_deref().map(|cause| cause as _)
+        self.cause.as_deref().map(|cause| cause as _)
     }
 }
 

@@ -70,6 +70,7 @@ impl Plugin {
             guest.log.hold_warnings();
         }
         let mut store = guest.into_store(&self.engine, limits.exporter_call_bytes);
+        // The plugin yields after every epoch, so that `with_timeout` can cancel it.
         store.set_epoch_deadline(1);
         store.epoch_deadline_async_yield_and_update(1);
         let context = exporter::BeginContext {
@@ -158,7 +159,7 @@ impl Exporter {
             .call_finish(&mut self.store, &reports.documents);
         let result = self.plugin.with_timeout(call).await;
         self.complete_call(Phase::Finish, result)?;
-        // At least one output must be finished. The exporter may have abandoned the others on purpose.
+        // An exporter that wrote data must finish at least one output. It may have abandoned the others on purpose.
         let guest = self.store.data();
         if guest.outputs_finished > 0 || guest.outputs_unfinished == 0 {
             return Ok(());
@@ -170,6 +171,7 @@ impl Exporter {
         ))
     }
 
+    /// Forgets the memory that the previous call was denied, and fails if the instance is unusable.
     fn prepare_call(&mut self) -> Result<(), PluginError> {
         self.store.data_mut().limiter.denied_bytes = None;
         match &self.fatal_error {

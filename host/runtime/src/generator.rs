@@ -49,11 +49,11 @@ pub struct OpenContext {
     pub discovery: Option<Arc<dyn Discovery>>,
 }
 
-/// A source that is open in a [`GeneratorInstance`].
+/// A source that is open in a [`GeneratorInstance`]: the stream of requests that the plugin creates for one configuration.
 #[derive(Clone, Copy)]
 pub struct SourceHandle(ResourceAny);
 
-/// The results of its calls are not validated.
+/// A running generator plugin. The caller must validate the results of its calls.
 pub struct GeneratorInstance {
     store: Store<Guest>,
     generator: generator::Guest,
@@ -268,13 +268,16 @@ fn extend_deadline_while_reading(store: &mut Store<Guest>, plugin: String, epoch
 /// Limits the CPU time of each later call. Wall-clock time is not enough: on a busy machine a thread waits for a CPU
 /// even though the plugin is well-behaved. CPU time is first sampled once `limit` has elapsed.
 fn limit_cpu_time(store: &mut Store<Guest>, limit: Duration) {
-    let mut baseline = (0, Duration::ZERO);
+    // The number of the call that was last sampled, and the thread's CPU time at its first sample.
+    let mut sampled_call = 0;
+    let mut used_at_first_sample = Duration::ZERO;
     store.epoch_deadline_callback(move |store| {
         let call = store.data().calls;
         let used = thread_cpu_time();
-        if baseline.0 != call {
-            baseline = (call, used);
-        } else if used.saturating_sub(baseline.1) >= limit {
+        if sampled_call != call {
+            sampled_call = call;
+            used_at_first_sample = used;
+        } else if used.saturating_sub(used_at_first_sample) >= limit {
             return Err(Trap::Interrupt.into());
         }
         Ok(UpdateDeadline::Continue(to_epochs(limit)))

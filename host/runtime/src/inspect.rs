@@ -49,6 +49,7 @@ pub struct Digests {
 }
 
 impl Digests {
+    /// Both digests cover the bytes before the manifest section, so those bytes are hashed only once.
     fn compute(parts: &Parts<'_>) -> Self {
         let [before, after] = parts.code;
         let mut code_digest = Context::new(&SHA256);
@@ -75,6 +76,8 @@ pub struct InterfaceUse {
     pub exported: bool,
 }
 
+const FEEDBACK: &str = "kperf:workload/feedback";
+const ARRIVALS: &str = "kperf:workload/arrivals";
 const WORKFLOWS: &str = "kperf:workload/workflows";
 
 /// Inspects a component with the default limits; see [`inspect_with_limits`].
@@ -117,7 +120,7 @@ pub(crate) fn inspect_with_digests(
     let parts = Parts::new(bytes);
     let digests = known.unwrap_or_else(|| Digests::compute(&parts));
     let signature = Signature::read(&errors, bytes)?;
-    let (world, feedback, arrivals) = find_world(&errors, &signature)?;
+    let world = find_world(&errors, &signature)?;
     let mut interfaces = Vec::new();
     for (names, exported) in [(&signature.exports, true), (&signature.imports, false)] {
         for name in names.iter().filter(|name| name.starts_with("kperf:")) {
@@ -158,8 +161,8 @@ pub(crate) fn inspect_with_digests(
     }
     Ok(Inspection {
         world,
-        feedback,
-        arrivals,
+        feedback: signature.exports(FEEDBACK),
+        arrivals: signature.exports(ARRIVALS),
         workflows: signature.exports(WORKFLOWS),
         interfaces,
         wasi_imports,
@@ -251,9 +254,9 @@ impl Signature {
 fn find_world(
     errors: &InspectErrorBuilder<'_>,
     signature: &Signature,
-) -> Result<(World, bool, bool), PluginError> {
-    let feedback = signature.exports("kperf:workload/feedback");
-    let arrivals = signature.exports("kperf:workload/arrivals");
+) -> Result<World, PluginError> {
+    let feedback = signature.exports(FEEDBACK);
+    let arrivals = signature.exports(ARRIVALS);
     let kinds = [
         ("generator", "kperf:workload/generator"),
         ("exporter", "kperf:report/exporter"),
@@ -302,7 +305,7 @@ fn find_world(
                 .with_hint("build a separate component for each plugin type"));
         }
     };
-    Ok((world, feedback, arrivals))
+    Ok(world)
 }
 
 /// Splits `a:b/c@1.2.3` into `a:b/c` and `1.2.3`.

@@ -39,6 +39,7 @@ pub struct Limits {
     pub tool_output_bytes: usize,
     /// Maximum number of requests per batch.
     pub batch_items: u32,
+    /// Maximum size of a batch's arena, the buffer with the paths and bodies of its requests.
     pub arena_bytes: usize,
     /// Maximum number of templates per generator.
     pub templates: usize,

@@ -97,7 +97,7 @@ impl Plugin {
         let config = self.default_config();
         let problems = match self.subprocess_runner {
             Some(_) => self.validate_config(&config),
-            // Other calls trust the schema of a built-in plugin.
+            // `self.schema` skips the metaschema for a built-in plugin, so check an untrusted copy.
             None => Schema::new(self.schema.document().clone()).validate(&config),
         };
         problems.map(|_| ()).map_err(|reason| {
@@ -116,6 +116,22 @@ impl Plugin {
         }
     }
 
+    /// Applies [`normalise_integers`], except to free-form values: templates distinguish floats from integers.
+    fn normalise_config(&self, config: Value) -> Value {
+        let properties = &self.manifest.config_schema["properties"];
+        let is_free_form = |key: &str| properties[key]["additionalProperties"] == true;
+        let Value::Object(object) = config else {
+            return normalise_integers(config);
+        };
+        object
+            .into_iter()
+            .map(|(key, value)| match is_free_form(&key) {
+                true => (key, value),
+                false => (key, normalise_integers(value)),
+            })
+            .collect()
+    }
+
     /// Validates the user's configuration, or the default configuration if there is none, and fills in defaults.
     pub fn resolve_config(&self, config: Option<Value>) -> Result<Value, ConfigError> {
         let is_default = config.is_none();
@@ -129,19 +145,7 @@ impl Plugin {
         });
         if problems.is_empty() {
             self.schema.add_defaults(&mut config);
-            let properties = &self.manifest.config_schema["properties"];
-            let is_free_form = |key: &str| properties[key]["additionalProperties"] == true;
-            let Value::Object(object) = config else {
-                return Ok(normalise_integers(config));
-            };
-            // Templates distinguish floats from integers, so free-form values are left unchanged.
-            let entries = object
-                .into_iter()
-                .map(|(key, value)| match is_free_form(&key) {
-                    true => (key, value),
-                    false => (key, normalise_integers(value)),
-                });
-            return Ok(entries.collect());
+            return Ok(self.normalise_config(config));
         }
         if is_default && let Some(first) = problems.first_mut() {
             first.message.push_str(" (no configuration was given)");

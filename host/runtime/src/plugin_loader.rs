@@ -132,7 +132,7 @@ impl Runtime {
         };
         let backend = runtime.backend(Compiler::Optimizing)?;
         let (has_cache, has_precompiled) = (backend.cache.is_some(), backend.precompiled.is_some());
-        // The other backend would repeat the warning about an unusable directory.
+        // Forget an unusable directory, or the baseline backend would repeat the warning about it.
         runtime.cache_dir.take_if(|_| !has_cache);
         runtime.precompiled_dir.take_if(|_| !has_precompiled);
         Ok(runtime)
@@ -198,9 +198,9 @@ impl Runtime {
         inspection: Arc<Inspection>,
         trust: Trust,
     ) -> Result<Arc<Plugin>, PluginError> {
-        let (subprocess_runner, new_schema): (_, fn(_) -> _) = match trust {
-            Trust::Builtin => (None, Schema::trusted),
-            Trust::ThirdParty => (self.subprocess_runner.clone(), Schema::new),
+        let subprocess_runner = match trust {
+            Trust::Builtin => None,
+            Trust::ThirdParty => self.subprocess_runner.clone(),
         };
         let mut identity = PluginIdentity {
             name: label.to_owned(),
@@ -220,7 +220,8 @@ impl Runtime {
             let prepared = linker.instantiate_pre(&component);
             prepared.map_err(|error| identity.interface_mismatch(Phase::Compile, &error))
         };
-        // Also used to run generators and tools, because `describe` may use everything in their worlds.
+        // Every plugin runs `describe` in this component. Generators and tools use it for all calls, because their worlds
+        // have no interface that is denied in `describe`.
         let sync_component = link(&backend.sync_linker, denied_imports::DENIED_IN_DESCRIBE)?;
         let async_component = match identity.world {
             World::Exporter => Some(link(
@@ -246,7 +247,10 @@ impl Runtime {
         identity.version = Some(manifest.version.clone());
         Ok(Arc::new(Plugin {
             identity,
-            schema: new_schema(manifest.config_schema.clone()),
+            schema: match trust {
+                Trust::Builtin => Schema::trusted(manifest.config_schema.clone()),
+                Trust::ThirdParty => Schema::new(manifest.config_schema.clone()),
+            },
             manifest,
             trust,
             subprocess_runner,

@@ -72,14 +72,13 @@ impl Tool {
     /// Returns the commands, ports and limits for a measurement against a server.
     pub fn plan(&self, server_host: &str) -> Result<ToolPlan, PluginError> {
         let identity = &self.plugin.identity;
-        let planned = self.call(Phase::Plan, |store, tool| {
+        let (planned, guest) = self.call(Phase::Plan, |store, tool| {
             let context = PlanContext {
                 server_host: server_host.to_owned(),
                 labels: Vec::new(),
             };
             tool.call_plan(store, &context, &self.config)
         })?;
-        let (planned, guest) = planned;
         let plan = planned.map_err(|failure| identity.failure(Phase::Plan, &failure, &guest))?;
         check_plan(&plan)
             .map_err(|message| identity.error(Phase::Plan, "malformed-plan", message))?;
@@ -111,6 +110,7 @@ impl Tool {
         }
     }
 
+    /// Runs `call` in a new instance. Also returns the instance's state, whose stderr may explain a failure.
     fn call<T>(
         &self,
         phase: Phase,

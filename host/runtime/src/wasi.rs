@@ -89,7 +89,8 @@ pub(crate) fn add_to_sync_linker(linker: &mut Linker<Guest>) -> wasmtime::Result
     nonblocking_io::add_to_linker(linker)
 }
 
-/// WASI for benchmarks: calls may wait, and the time is real.
+/// WASI for benchmarks: calls may wait, and the time is real. The monotonic clock is that of `clock.rs`, whose sleeps do
+/// not count as compute time.
 pub(crate) fn add_to_benchmark_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     add_nonblocking_interfaces(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;

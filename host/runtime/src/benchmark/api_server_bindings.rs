@@ -22,8 +22,10 @@ host_functions! {
     }
 }
 
+/// A reading is a baseline snapshot of the API servers' counters. Its methods return the changes since that snapshot.
 #[async_trait]
 pub trait ReadingHandle: Send {
+    /// Returns the requests that the servers have completed, by request type.
     async fn answered(&self) -> Result<Vec<Answered>, Failure>;
     async fn measures(&self) -> Result<Vec<Measure>, Failure>;
     /// Evaluates thresholds like `run.evaluate`, using the metrics of this reading.
@@ -48,6 +50,7 @@ impl servers::HostReading for Guest {
     });
 }
 
+/// Measures the CPU, memory and metrics of components, such as a controller, over periods that the benchmark chooses.
 #[async_trait]
 pub trait ObserverHandle: Send {
     async fn start(&mut self, part: Option<String>) -> Result<(), Failure>;
@@ -75,9 +78,10 @@ impl servers::HostObserver for Guest {
     });
 }
 
-/// A probe that is dropped must stop sending requests.
+/// Polls an API server's `/readyz`. A probe that is dropped must stop sending requests.
 pub trait ProbeHandle: Send {
     fn pause(&self, paused: bool);
+    /// Returns the results so far.
     fn found(&self) -> Readiness;
 }
 

@@ -139,7 +139,8 @@ impl cluster::HostWebhook for Guest {
     });
 }
 
-/// A call that is dropped must stop sending requests.
+/// A call is a background request whose response is not a Kubernetes object: a fetch, or a command in a container. A call
+/// that is dropped must stop sending requests.
 #[async_trait]
 pub trait CallHandle: Send {
     async fn next(&mut self, timeout_ms: u64) -> Result<Option<Reply>, Failure>;

@@ -1,4 +1,5 @@
-//! Code shared by all benchmark interfaces.
+//! Forwards a benchmark plugin's calls to its [`BenchmarkHost`], and to the handles behind its WIT resources. All benchmark
+//! interfaces share these macros and helpers.
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
@@ -125,7 +126,8 @@ impl Fallback for Latency {
 }
 
 impl Guest {
-    /// Returns the benchmark's host. Every host call goes through this method, which resets the compute time.
+    /// Returns the benchmark's host, and resets the compute time: the time that the plugin has run since its last host call,
+    /// which `Limits::benchmark_compute` limits.
     pub(super) fn host(&mut self) -> wasmtime::Result<Arc<dyn BenchmarkHost>> {
         let Some(benchmark) = &mut self.benchmark else {
             return Err(wasmtime::Error::msg(

@@ -56,6 +56,7 @@ host_functions! {
             })
         }
 
+        // The WIT's `judge` is like `evaluate`, but has only a pass flag for a status; see also `Part::is_whole`.
         async fn judge(
             &mut self,
             part: String,
@@ -79,7 +80,8 @@ host_functions! {
     }
 }
 
-/// The part of a run on which thresholds are evaluated.
+/// The part of a run on which thresholds are evaluated: the loads and bulk operations with this name, and the results whose
+/// label `part` has this value.
 #[derive(Debug)]
 pub struct Part {
     pub name: String,

@@ -37,6 +37,17 @@ fn default_value<'a>(document: &'a Value, schema: &'a Value) -> Option<&'a Value
     default.filter(|default| !default.is_null())
 }
 
+/// Returns the single alternative besides null, which describes an optional value. With more alternatives, the intended
+/// one is unknown.
+fn only_non_null(alternatives: &[Value]) -> Option<&Value> {
+    let mut non_null = alternatives
+        .iter()
+        .filter(|schema| schema["type"] != "null");
+    let first = non_null.next()?;
+    non_null.next().is_none().then_some(first)
+}
+
+/// Visits a configuration together with its schema, and inserts the defaults.
 struct Walker<'a> {
     document: &'a Value,
     steps_left: u32,
@@ -51,14 +62,12 @@ impl<'a> Walker<'a> {
         }
         self.steps_left -= 1;
         let list = |keyword: &str| schema[keyword].as_array().map_or(&[][..], Vec::as_slice);
-        let mut same_value: Vec<_> = resolve(self.document, schema).into_iter().collect();
-        same_value.extend(list("allOf"));
-        // An optional value has a single alternative besides null. With more, the intended one is unknown.
-        for alternatives in [list("anyOf"), list("oneOf")] {
-            let mut others = alternatives.iter().filter(|other| other["type"] != "null");
-            same_value.extend(others.next().filter(|_| others.next().is_none()));
-        }
-        for schema in same_value {
+        // These subschemas describe `value` itself, not one of its children.
+        let mut subschemas: Vec<_> = resolve(self.document, schema).into_iter().collect();
+        subschemas.extend(list("allOf"));
+        subschemas.extend(only_non_null(list("anyOf")));
+        subschemas.extend(only_non_null(list("oneOf")));
+        for schema in subschemas {
             self.visit(schema, value, depth + 1);
         }
         match value {
@@ -70,6 +79,7 @@ impl<'a> Walker<'a> {
                         object.insert(key.to_owned(), default);
                     }
                 }
+                // Patterns are not evaluated, so with `patternProperties` it is unknown which keys are additional.
                 let has_patterns = schema.get("patternProperties").is_some();
                 let additional = schema.get("additionalProperties").filter(|_| !has_patterns);
                 for (key, child) in object {
@@ -88,6 +98,7 @@ impl<'a> Walker<'a> {
         }
     }
 
+    /// Returns a copy of the default, and subtracts its size from `bytes_left`.
     fn take_default(&mut self, schema: &'a Value) -> Option<Value> {
         let default = default_value(self.document, schema).filter(|_| self.bytes_left > 0)?;
         self.bytes_left = self.bytes_left.saturating_sub(default.to_string().len());

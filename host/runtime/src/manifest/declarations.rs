@@ -38,7 +38,7 @@ pub struct Declarations {
     pub is_predictable: bool,
     /// `x-text-files`: a generator reads its files as UTF-8 text, whatever their encoding.
     pub reads_text_files: bool,
-    /// `x-written-scalars`: a benchmark accepts a scalar together with its source text.
+    /// `x-written-scalars`: a benchmark accepts a scalar together with its source text, such as `1.30` for the number 1.3.
     pub accepts_written_scalars: bool,
     /// `x-evaluates-failures`: a benchmark has its own rules for the failures of its loads.
     pub evaluates_failures: bool,
@@ -105,7 +105,8 @@ pub struct SetupOptions {
     namespace_prefix: Option<String>,
     /// The plugin calls `run.apply-setup`, and a failed set-up is a failure of the plugin.
     pub deferred: bool,
-    /// The plugin marks its own set-up, so aborts and profiles wait for its measurement.
+    /// The plugin reports where its own set-up ends. Go profiling, and thresholds on components that abort the run, then wait
+    /// until its measurement starts.
     pub marked: bool,
     phase: Option<String>,
     /// The total size of the objects is not limited.
