@@ -130,7 +130,9 @@ fn decode_body(body: &[u8]) -> Option<Value> {
     let yaml = || yaml::from_str(str::from_utf8(body).ok()?).ok();
     match body {
         [] => None,
+        // The magic bytes of the Kubernetes protobuf envelope.
         [b'k', b'8', b's', 0, ..] => protobuf::decode(body).ok(),
+        // The "self-described CBOR" tag.
         [0xd9, 0xd9, 0xf7, ..] => cbor::decode(body).ok(),
         _ => json().or_else(yaml),
     }

@@ -15,6 +15,8 @@ use rustls::{
 
 use crate::{SimError, faults::mix};
 
+const BEARER_PREFIX: &[u8] = b"bearer ";
+
 /// The simulator's credentials. `Debug` hides the secrets.
 pub(crate) struct Credentials {
     pub(crate) ca_pem: String,
@@ -115,8 +117,8 @@ impl Credentials {
                 Identity::Anonymous
             });
         };
-        let (scheme, token) = value.as_bytes().split_at_checked(7)?;
-        let is_valid = scheme.eq_ignore_ascii_case(b"bearer ")
+        let (scheme, token) = value.as_bytes().split_at_checked(BEARER_PREFIX.len())?;
+        let is_valid = scheme.eq_ignore_ascii_case(BEARER_PREFIX)
             && constant_time_eq(token, self.token.as_bytes());
         is_valid.then_some(Identity::Admin)
     }
@@ -130,6 +132,7 @@ fn common_name(name: &str) -> DistinguishedName {
 
 /// A token that cannot be guessed, because it is derived from a new private key.
 fn derive_token(key: &KeyPair) -> String {
+    // The key's bytes are mixed into four words in turn, which gives 64 hexadecimal digits.
     let mut words = [1u64, 2, 3, 4];
     for (i, byte) in key.serialized_der().iter().enumerate() {
         if let Some(word) = words.get_mut(i % 4) {

@@ -109,10 +109,12 @@ struct Placement {
     requests: ResourceAmounts,
 }
 
+/// The state of all controllers. Each child module adds the methods of its controller.
 struct Worker {
     store: Arc<Store>,
     config: ControllerConfig,
     queue: Queue,
+    /// The pods and VirtualMachineInstances of each controlling owner.
     members: Members,
     nodes: Nodes,
     /// All pods that use resources, by namespace and name.
@@ -120,6 +122,7 @@ struct Worker {
     /// The same pods, by node.
     pods_by_node: HashMap<String, BTreeSet<(String, String)>>,
     unscheduled: Unscheduled,
+    /// Namespaces and names of all DaemonSets, which are synced whenever a node changes.
     daemon_sets: BTreeSet<(String, String)>,
     events: EventLog,
     /// State of the random generator for names.
@@ -280,7 +283,8 @@ impl Worker {
     }
 
     fn observe_node(&mut self, name: &str, value: Option<&Value>) {
-        if !self.nodes.set(name, value) {
+        let may_affect_pods = self.nodes.set(name, value);
+        if !may_affect_pods {
             return;
         }
         self.enqueue_now(Step::Evict, "", name);
@@ -329,6 +333,7 @@ impl Worker {
                 pods.insert(key.clone());
                 self.placements.insert(key, placement);
             }
+            // The pod has released its resources, so a waiting pod may fit now.
             None if previous.is_some() => self.reschedule_soon(),
             None => {}
         }

@@ -51,8 +51,8 @@ pub(crate) fn serve(
             "text/plain; version=0.0.4; charset=utf-8",
             Body::Whole(shared.metrics.render(&shared.store, shared.threads).into()),
         ),
-        ["api"] if wants_aggregated(headers) => aggregated(&registry, true),
-        ["apis"] if wants_aggregated(headers) => aggregated(&registry, false),
+        ["api"] if wants_aggregated(headers) => aggregated(&registry, GroupSet::Core),
+        ["apis"] if wants_aggregated(headers) => aggregated(&registry, GroupSet::Named),
         ["api"] => ApiResponse::json(&json!({
             "kind": "APIVersions",
             "versions": ["v1"],
@@ -161,6 +161,7 @@ fn group(registry: &Registry, name: &str) -> Value {
 }
 
 fn verbs(resource: &Resource) -> Vec<&'static str> {
+    // A resource without a kind has only subresources, as in `subresources.kubevirt.io`.
     if resource.kind.is_empty() {
         return Vec::new();
     }
@@ -262,7 +263,17 @@ fn wants_aggregated(headers: &HeaderMap) -> bool {
         })
 }
 
-fn aggregated(registry: &Registry, core: bool) -> ApiResponse {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum GroupSet {
+    /// The core group, under `/api`.
+    Core,
+    /// All other groups, under `/apis`.
+    Named,
+}
+
+/// Aggregated discovery: the groups with all their versions and resources, in one response.
+fn aggregated(registry: &Registry, group_set: GroupSet) -> ApiResponse {
+    let core = group_set == GroupSet::Core;
     let names = if core { vec![""] } else { groups(registry) };
     let items: Vec<Value> = names
         .iter()

@@ -239,6 +239,7 @@ pub(crate) struct FaultState {
     requests: AtomicU64,
     /// Start and end of the configured stall; set by the first request.
     stall_window: RwLock<OnceLock<(Instant, Instant)>>,
+    /// End of a stall from [`FaultControl::stall`], in nanoseconds since `epoch`.
     stalled_until_ns: AtomicU64,
     /// When a server with limited capacity will have served all queued requests.
     free_at_ns: AtomicU64,
@@ -277,6 +278,7 @@ impl FaultState {
     fn set(&self, faults: Faults) {
         self.faults.write().clone_from(&faults);
         *self.stall_window.write() = OnceLock::new();
+        // `seed` and `retry_after` alone inject nothing.
         let no_faults = Faults {
             seed: faults.seed,
             retry_after: faults.retry_after,
@@ -321,7 +323,10 @@ impl FaultState {
 
     /// Queues a request behind all others, and returns the delay of its response.
     fn queue(&self, capacity: Capacity, seed: u64, index: u64) -> Duration {
-        let noise = capacity.noise_ratio * (2.0 * to_unit_interval(mix(!seed ^ mix(index))) - 1.0);
+        // The inverted seed gives other random numbers than those of `select_faults`.
+        let random = to_unit_interval(mix(!seed ^ mix(index)));
+        // Uniform between `-noise_ratio` and `noise_ratio`.
+        let noise = capacity.noise_ratio * (2.0 * random - 1.0);
         let service_ns = (1e9 / capacity.per_second * (1.0 + noise)) as u64;
         let now_ns = self.nanos_since_epoch(Instant::now());
         let finish_ns = |free_at_ns: u64| free_at_ns.max(now_ns).saturating_add(service_ns);
@@ -360,6 +365,7 @@ impl FaultState {
     }
 }
 
+/// Selects the faults of the request with this index. The result depends only on `faults` and the index.
 fn select_faults(faults: &Faults, index: u64) -> InjectedFaults {
     let mut state = mix(faults.seed ^ mix(index));
     let mut next_random = || {

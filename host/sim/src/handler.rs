@@ -45,6 +45,7 @@ pub(crate) struct SharedState {
     pub(crate) gzip: Gzip,
     pub(crate) log: ContainerLog,
     pub(crate) audit_log: Option<Arc<AuditLog>>,
+    /// True if requests without credentials have all permissions.
     pub(crate) open: bool,
     pub(crate) max_concurrent_streams: u32,
     pub(crate) url: String,
@@ -111,6 +112,7 @@ pub(crate) async fn handle(
         &mut request_body,
     )
     .await;
+    // An injected rejection replaces every result, including those that `serve` returns before it checks `rejection`.
     let result = rejection.map_or(result, Err);
     let api_response =
         result.unwrap_or_else(|status| ApiResponse::from_status(&status, &head.headers));
@@ -146,6 +148,8 @@ pub(crate) async fn handle(
     response
 }
 
+/// Authenticates, routes and runs a request. `rejection` is an injected error. Sets `labels` for the metrics and
+/// `request_body` for the audit log, which need them even if the request fails later.
 async fn serve(
     shared: &Arc<SharedState>,
     connection: &ConnectionState,
@@ -201,11 +205,7 @@ async fn serve(
     if !allowed {
         return Err(verbs::forbidden_anonymous(verb, &resource, &resource_path));
     }
-    if resource.namespaced != resource_path.namespace.is_some()
-        && (resource_path.namespace.is_some()
-            || resource_path.name.is_some()
-            || !matches!(verb, "list" | "watch" | "create"))
-    {
+    if !is_valid_scope(verb, &resource, &resource_path) {
         return discovery_and_health::not_found(shared, path);
     }
     let has_protobuf = resource.has_protobuf();
@@ -235,6 +235,17 @@ async fn serve(
         name: call.name,
     });
     scripted.map_or_else(|| verbs::run(verb, &call, &body), Err)
+}
+
+/// A cluster-scoped resource has no namespace in its path. For a namespaced resource, only a list, watch or create without a
+/// name may omit the namespace.
+fn is_valid_scope(verb: &str, resource: &Resource, resource_path: &ResourcePath<'_>) -> bool {
+    if resource_path.namespace.is_some() {
+        return resource.namespaced;
+    }
+    let may_omit_namespace =
+        resource_path.name.is_none() && matches!(verb, "list" | "watch" | "create");
+    !resource.namespaced || may_omit_namespace
 }
 
 pub(crate) fn request_verb(

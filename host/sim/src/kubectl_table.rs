@@ -9,12 +9,16 @@ use crate::{
     verbs::{list_metadata, scale::format_selector},
 };
 
+/// The priority of a column that is always shown.
+const ALWAYS: u8 = 0;
+/// The priority of a column that is shown only with `-o wide`.
+const WIDE_ONLY: u8 = 1;
+
 /// A column with its cell for one object.
 struct Column {
     name: &'static str,
     /// `string`, `integer` or `date`.
     kind: &'static str,
-    /// 1 = only with `-o wide`.
     priority: u8,
     cell: Value,
 }
@@ -39,6 +43,7 @@ pub(crate) fn render<'a>(
     include_object: &str,
 ) -> Value {
     let definitions: Vec<Value> = if with_definitions {
+        // The columns do not depend on the object; only their cells do.
         columns_for(resource, &Value::Null)
             .iter()
             .map(|column| {
@@ -84,15 +89,15 @@ pub(crate) fn with_metadata(
 }
 
 fn text(name: &'static str, cell: impl Into<Value>) -> Column {
-    Column::new(name, "string", 0, cell)
+    Column::new(name, "string", ALWAYS, cell)
 }
 
 fn wide(name: &'static str, cell: impl Into<Value>) -> Column {
-    Column::new(name, "string", 1, cell)
+    Column::new(name, "string", WIDE_ONLY, cell)
 }
 
 fn count(name: &'static str, value: &Value) -> Column {
-    Column::new(name, "integer", 0, number(value))
+    Column::new(name, "integer", ALWAYS, number(value))
 }
 
 fn number(value: &Value) -> i64 {
@@ -156,11 +161,15 @@ fn columns_for(resource: &Resource, value: &Value) -> Vec<Column> {
         }
         ("", "serviceaccounts") => {
             let secrets = array_items(&value["secrets"]).count();
-            vec![name, Column::new("Secrets", "integer", 0, secrets), age]
+            vec![
+                name,
+                Column::new("Secrets", "integer", ALWAYS, secrets),
+                age,
+            ]
         }
         ("apiextensions.k8s.io", _) => {
             let created = str_or_empty(&metadata["creationTimestamp"]);
-            vec![name, Column::new("Created At", "date", 0, created)]
+            vec![name, Column::new("Created At", "date", ALWAYS, created)]
         }
         ("apps" | "batch" | "", plural) => workload_columns(plural, value, name, age),
         _ => vec![name, age],

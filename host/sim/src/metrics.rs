@@ -137,17 +137,18 @@ impl Metrics {
         {
             return;
         }
-        let id = labels
+        let address = labels
             .resource
             .as_ref()
             .map_or(0, |r| Arc::as_ptr(r).addr());
-        let key = (id, labels.verb, labels.subresource, labels.scope);
+        let key = (address, labels.verb, labels.subresource, labels.scope);
         let mut requests = self.requests.lock();
         if !requests.contains_key(&key) {
             // A CRD that is created again has a new address, and continues its series.
             let name = labels.resource.as_deref().map(resource_labels);
             let is_predecessor = |other: &SeriesKey, series: &mut Series| {
-                (id, other.1, other.2, other.3) == key
+                let (_, verb, subresource, scope) = *other;
+                (address, verb, subresource, scope) == key
                     && series.resource.as_deref().map(resource_labels) == name
             };
             let predecessor = requests.extract_if(is_predecessor).next();

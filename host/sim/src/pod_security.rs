@@ -70,6 +70,7 @@ fn violations(spec: &Value) -> Vec<String> {
     containers.extend(list(&spec["containers"]));
     let mut ports = Vec::new();
     let mut with_ports = containers.clone();
+    // Keeps the containers that have host ports, and collects those ports in `ports`.
     with_ports.retain(|container| {
         let before = ports.len();
         let host_ports = list(&container["ports"])

@@ -16,6 +16,11 @@ pub(crate) const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";
 /// Media type of a stream of watch events.
 pub(crate) const STREAM: &str = "application/vnd.kubernetes.protobuf;stream=watch";
 
+/// Wire types, which are the low three bits of a field's tag.
+const WIRE_VARINT: u64 = 0;
+const WIRE_FIXED_64: u64 = 1;
+const WIRE_LENGTH_DELIMITED: u64 = 2;
+
 /// Maximum depth of nested messages. Only the schemas of CustomResourceDefinitions can be nested without limit.
 const MAX_DEPTH: usize = 32;
 
@@ -29,6 +34,7 @@ pub(crate) enum DecodeError {
 
 pub(crate) fn decode(body: &[u8]) -> Result<Value, DecodeError> {
     let unknown = body.strip_prefix(b"k8s\0").ok_or(DecodeError::Malformed)?;
+    // `runtime.Unknown` has the fields 1 = type meta and 2 = object. The type meta has 1 = apiVersion and 2 = kind.
     let meta = bytes_at(unknown, 1)?;
     let (api_version, kind) = (utf8(bytes_at(meta, 1)?)?, utf8(bytes_at(meta, 2)?)?);
     let version = api_version
@@ -63,16 +69,17 @@ fn read_varint(input: &mut &[u8]) -> Result<u64, DecodeError> {
     Err(DecodeError::Malformed)
 }
 
+/// Reads the number and the value of the next field.
 fn next_field<'a>(input: &mut &'a [u8]) -> Result<(u64, WireValue<'a>), DecodeError> {
     let tag = read_varint(input)?;
     let wire = match tag & 7 {
-        0 => WireValue::Number(read_varint(input)?),
-        1 => {
+        WIRE_VARINT => WireValue::Number(read_varint(input)?),
+        WIRE_FIXED_64 => {
             let (number, rest) = input.split_first_chunk().ok_or(DecodeError::Malformed)?;
             *input = rest;
             WireValue::Number(u64::from_le_bytes(*number))
         }
-        2 => {
+        WIRE_LENGTH_DELIMITED => {
             let len = usize::try_from(read_varint(input)?).map_err(|_| DecodeError::Malformed)?;
             let (bytes, rest) = input.split_at_checked(len).ok_or(DecodeError::Malformed)?;
             *input = rest;
@@ -136,6 +143,7 @@ fn decode_message(
         };
         match (field.go_type.shape(), wire) {
             (Shape::Map(value_type), WireValue::Bytes(entry)) => {
+                // A map entry has the fields 1 = key and 2 = value.
                 let key = utf8(bytes_at(entry, 1)?)?;
                 let value = decode_value(
                     value_at(entry, 2)?.unwrap_or(WireValue::Bytes(&[])),
@@ -184,12 +192,15 @@ fn decode_value(wire: WireValue<'_>, go_type: GoType, depth: usize) -> Result<Va
         (Shape::Int32 | Shape::Int64, WireValue::Number(number)) => json!(number.cast_signed()),
         (Shape::Bool, WireValue::Number(number)) => json!(number != 0),
         (Shape::Float, WireValue::Number(number)) => json!(f64::from_bits(number)),
+        // Field 1 is the quantity as a string.
         (Shape::Quantity, WireValue::Bytes(bytes)) => json!(utf8(bytes_at(bytes, 1)?)?),
+        // Fields: 1 = type (0 for an integer), 2 = integer, 3 = string.
         (Shape::IntOrString, WireValue::Bytes(bytes)) => match number_at(bytes, 1)? {
             0 => json!(number_at(bytes, 2)?),
             _ => json!(utf8(bytes_at(bytes, 3)?)?),
         },
         (Shape::Time, WireValue::Bytes([])) => Value::Null,
+        // Fields: 1 = seconds, 2 = nanoseconds.
         (Shape::Time, WireValue::Bytes(bytes)) => {
             let nanoseconds = i32::try_from(number_at(bytes, 2)?).unwrap_or(0);
             let timestamp = jiff::Timestamp::new(number_at(bytes, 1)?, nanoseconds);

@@ -60,7 +60,9 @@ impl ApiResponse {
 
     /// An error response in the format that the client accepts, or in JSON if it accepts no supported format.
     pub(crate) fn from_status(status: &Status, headers: &HeaderMap) -> Self {
-        let accept = match Accept::from_headers(headers, true) {
+        // A Status can be encoded as protobuf, even if it concerns a custom resource.
+        let has_protobuf = true;
+        let accept = match Accept::from_headers(headers, has_protobuf) {
             Ok(accept) if status.code != 406 => accept,
             _ => Accept::default(),
         };
@@ -123,6 +125,8 @@ impl Accept {
                 }
             }
         }
+        // The real server has two messages for 406: its router rejects unknown media types, and its handler rejects a known
+        // type that cannot represent the response.
         if has_known_type {
             Err(Status::not_acceptable(OBJECT_TYPES))
         } else if has_media_type {

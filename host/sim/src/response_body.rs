@@ -79,9 +79,8 @@ impl Body {
         match self {
             Self::Whole(bytes) => Some(bytes.len() as u64),
             Self::Parts {
-                remaining_bytes: left_bytes,
-                ..
-            } => Some(*left_bytes),
+                remaining_bytes, ..
+            } => Some(*remaining_bytes),
             Self::Stream(_) => None,
             Self::Aborted { total_bytes, .. } => Some(*total_bytes),
         }
@@ -99,6 +98,7 @@ impl Body {
     /// Sends only the first half of the body, then aborts it as `mode` specifies.
     pub(crate) fn abort_halfway(self, mode: AbortMode) -> Self {
         let Some(total_bytes) = self.len() else {
+            // A stream has no length and is aborted before its first byte. A length above 0 makes the body incomplete.
             return Self::Aborted {
                 first_half: Bytes::new(),
                 total_bytes: 1,
@@ -134,10 +134,10 @@ impl HttpBody for Body {
             }
             Self::Parts {
                 parts,
-                remaining_bytes: left_bytes,
+                remaining_bytes,
             } => match parts.next() {
                 Some(part) => {
-                    *left_bytes -= part.len() as u64;
+                    *remaining_bytes -= part.len() as u64;
                     Poll::Ready(Some(Ok(Frame::data(part))))
                 }
                 None => Poll::Ready(None),
@@ -154,19 +154,19 @@ impl HttpBody for Body {
                 }
             },
             Self::Aborted {
-                first_half: first,
-                mode: end,
+                first_half,
+                mode,
                 timer,
                 ..
             } => {
-                if !first.is_empty() {
-                    return Poll::Ready(Some(Ok(Frame::data(std::mem::take(first)))));
+                if !first_half.is_empty() {
+                    return Poll::Ready(Some(Ok(Frame::data(std::mem::take(first_half)))));
                 }
                 let timer = timer.get_or_insert_with(|| Box::pin(tokio::time::sleep(ABORT_DELAY)));
                 if timer.as_mut().poll(cx).is_pending() {
                     return Poll::Pending;
                 }
-                match end {
+                match mode {
                     AbortMode::Truncate => Poll::Ready(Some(Err(TruncatedError))),
                     AbortMode::Reset(connection) => {
                         connection.reset();
@@ -182,9 +182,8 @@ impl HttpBody for Body {
         match self {
             Self::Whole(bytes) => bytes.is_empty(),
             Self::Parts {
-                remaining_bytes: left_bytes,
-                ..
-            } => *left_bytes == 0,
+                remaining_bytes, ..
+            } => *remaining_bytes == 0,
             Self::Stream(_) | Self::Aborted { .. } => false,
         }
     }

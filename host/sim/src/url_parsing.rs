@@ -47,6 +47,8 @@ pub(crate) fn route(path: &str) -> Route<'_> {
     let (mut namespace, mut resource, mut name, mut subresource) =
         (None, segments.next(), segments.next(), segments.next());
     let mut rest = segments.next();
+    // In `namespaces/a/pods/b`, the first two segments are the scope, and the resource follows them. In
+    // `namespaces/a/status`, the namespace itself is the object.
     if resource == Some("namespaces")
         && let (Some(namespace_name), Some(inner)) = (name, subresource)
         && !matches!(inner, "status" | "finalize")
@@ -117,6 +119,7 @@ impl Params {
                     params.timeout_seconds =
                         u64::try_from(parse_int(&value)?).ok().filter(|n| *n > 0)
                 }
+                // The timeout is validated, but has no effect.
                 "timeout" => {
                     go_duration(&value).map_err(|e| {
                         Status::bad_request(format!(
@@ -147,7 +150,7 @@ impl Params {
     }
 }
 
-/// As in Kubernetes, every value except `false` and `0` means true.
+/// As in Kubernetes, every value means true, except for `0` and the spellings of `false`.
 fn parse_bool(value: &str) -> bool {
     !matches!(value, "false" | "0" | "False" | "FALSE" | "f" | "F")
 }

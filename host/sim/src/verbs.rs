@@ -222,6 +222,7 @@ fn decode_as(
     Ok(value)
 }
 
+/// The error for a body that cannot be decoded. The message quotes the first 30 bytes.
 fn unrecognized(call: &ApiCall<'_>, body: &[u8], reason: &str) -> Status {
     let kind = &call.resource.kind;
     let (start, ellipsis) = match body.split_at_checked(30) {
@@ -260,7 +261,8 @@ fn check_types(
     })
 }
 
-/// Rejects a body whose kind, version, name or namespace differs from the URL, and values of the wrong type.
+/// Rejects a body whose kind, version, name or namespace differs from the URL, and values of the wrong type. Also copies a missing
+/// name or namespace from the URL, and removes the namespace of a cluster-scoped object.
 fn check_identity(call: &ApiCall<'_>, value: &mut Value) -> Result<(), Status> {
     let resource = &call.resource;
     let (kind, version) = (

@@ -21,11 +21,13 @@ struct Plan {
     desired: u64,
     /// Nodes that should have a pod, but have none.
     missing: Vec<String>,
-    /// Pods to delete: duplicates, finished pods, and pods on ineligible nodes.
+    /// Names and uids of the pods to delete: duplicates, finished pods, and pods on ineligible nodes.
     to_delete: Vec<(String, String)>,
+    /// Number of pods on ineligible nodes.
     misscheduled: u64,
-    /// Pods that were created from an older template.
+    /// Names and uids of the pods that were created from an older template.
     outdated: Vec<(String, String)>,
+    /// Number of pods that were created from the current template.
     updated: u64,
 }
 
@@ -52,6 +54,7 @@ impl Worker {
         }
         let counts = self.members.counts(set.uid());
         if set.value["spec"]["updateStrategy"]["type"] != "OnDelete" {
+            // A rolling update deletes outdated pods, as far as `maxUnavailable` allows. A later sync replaces them.
             let max_unavailable =
                 &set.value["spec"]["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
             let unavailable = plan.desired.saturating_sub(counts.ready);
@@ -62,6 +65,7 @@ impl Worker {
             outdated.truncate(usize::try_from(budget).unwrap_or(usize::MAX));
             self.delete_all(Kind::Pod, namespace, outdated);
         }
+        // The rolling update may have changed the counts.
         let counts = self.members.counts(set.uid());
         self.write_status(Kind::DaemonSet, &set, |value| {
             let status = json!({
@@ -90,22 +94,22 @@ impl Worker {
         let group = self.members.group(set.uid());
         for (name, member) in group.into_iter().flat_map(|group| &group.members) {
             let node = member.node.as_deref().unwrap_or_default();
-            let entry = || (name.clone(), member.uid.clone());
+            let name_and_uid = || (name.clone(), member.uid.clone());
             let is_eligible = eligible_nodes.contains(node);
             if !is_eligible {
                 plan.misscheduled += 1;
             }
             // A terminating pod still counts as the pod of its node.
-            let is_first_on_node = !is_eligible || pod_by_node.insert(node, name).is_none();
+            let is_duplicate = is_eligible && pod_by_node.insert(node, name).is_some();
             if member.terminating {
                 continue;
             }
-            if !is_eligible || !is_first_on_node || !member.is_active() {
-                plan.to_delete.push(entry());
+            if !is_eligible || is_duplicate || !member.is_active() {
+                plan.to_delete.push(name_and_uid());
             } else if member.revision == revision {
                 plan.updated += 1;
             } else {
-                plan.outdated.push(entry());
+                plan.outdated.push(name_and_uid());
             }
         }
         plan.missing = eligible_nodes

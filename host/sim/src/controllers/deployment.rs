@@ -31,6 +31,7 @@ impl RolloutLimits {
             };
         }
         let rolling = &strategy["rollingUpdate"];
+        // As in Kubernetes, `maxSurge` rounds up and `maxUnavailable` rounds down.
         let surge = int_or_percent(&rolling["maxSurge"], desired, u64::div_ceil);
         let unavailable = int_or_percent(&rolling["maxUnavailable"], desired, |n, d| n / d);
         // If both are 0, a rollout could never start, so allow one unavailable pod.
@@ -83,6 +84,7 @@ impl Worker {
                 self.prune_history(&deployment, &old);
             }
         }
+        // The rollout may have changed the ReplicaSets, so read them again for the status.
         let (new, old) = self.replica_sets(&deployment, &hash);
         self.write_deployment_status(&deployment, new.as_deref(), &old, desired, limits);
     }
@@ -168,6 +170,7 @@ impl Worker {
             }
             return;
         }
+        // Scale up the new ReplicaSet, as far as `maxSurge` allows.
         let surge_budget = (desired + limits.surge).saturating_sub(old_replicas + replicas(new));
         let recreate = deployment.value["spec"]["strategy"]["type"] == "Recreate";
         let new_replicas = if recreate {
@@ -176,6 +179,8 @@ impl Worker {
             (replicas(new) + surge_budget).min(desired)
         };
         self.scale(new, new_replicas);
+        // Scale down the old ReplicaSets, as far as `maxUnavailable` allows. With 10 desired pods, 9 available pods and
+        // `maxUnavailable: 2`, one ready pod may go.
         let available: u64 = old
             .iter()
             .chain([new])

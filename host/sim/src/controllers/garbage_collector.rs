@@ -82,13 +82,15 @@ impl Worker {
                 .collection
                 .list_current(&|| self.store.revision(), Some(namespace), &|_| true);
         let kind = Kind::from_resource(resource);
-        page.items.iter().fold(true, |empty, object| {
+        let mut is_empty = true;
+        for object in &page.items {
             let name = object.name();
             delete_immediately(&self.store, resource, namespace, name, object.uid());
             if let Some(kind) = kind {
                 self.observe(kind, namespace, name);
             }
-            empty && resource.collection.get(namespace, name).is_none()
-        })
+            is_empty = is_empty && resource.collection.get(namespace, name).is_none();
+        }
+        is_empty
     }
 }

@@ -17,6 +17,9 @@ use crate::{
     timestamps::now_rfc3339,
 };
 
+/// The pod network and the node network have 2^22 addresses each.
+const MAX_IP_INDEX: u64 = 0x3f_ffff;
+
 impl Worker {
     pub(super) fn start_pod(&mut self, task: &Task) {
         let Some(node) = self
@@ -40,11 +43,12 @@ impl Worker {
                 return None;
             }
             let mut value = pod.value.clone();
-            let number = u32::try_from(pod.revision % 0x3f_ffff).unwrap_or(0);
+            // Revisions are unique, so they give different addresses without an allocator.
+            let ip_index = u32::try_from(pod.revision % MAX_IP_INDEX).unwrap_or(0);
             mark_running(
                 &mut value,
                 &host_ip,
-                &initial_objects::pod_ip(number),
+                &initial_objects::pod_ip(ip_index),
                 &now_rfc3339(),
             );
             Some(value)
@@ -74,15 +78,13 @@ impl Worker {
         let is_uninitialized = |node: &Value| {
             !array_items(&node["status"]["conditions"]).any(|c| c["type"] == "Ready")
         };
-        let number = u32::try_from(node.revision & 0x3f_ffff).unwrap_or(0);
-        let (task, version) = (
-            Task::for_object(Step::Sync(Kind::Node), &node),
-            self.store.version,
-        );
+        let ip_index = u32::try_from(node.revision & MAX_IP_INDEX).unwrap_or(0);
+        let task = Task::for_object(Step::Sync(Kind::Node), &node);
+        let version = self.store.version;
         self.update(Kind::Node, &task, |node| {
             is_uninitialized(&node.value).then(|| {
                 let mut value = node.value.clone();
-                mark_node_ready(&mut value, number, version, &now_rfc3339());
+                mark_node_ready(&mut value, ip_index, version, &now_rfc3339());
                 value
             })
         });
@@ -190,12 +192,12 @@ fn mark_succeeded(pod: &mut Value, now: &str) {
     }
 }
 
-fn mark_node_ready(node: &mut Value, number: u32, version: Version, now: &str) {
+fn mark_node_ready(node: &mut Value, ip_index: u32, version: Version, now: &str) {
     let name = node["metadata"]["name"].clone();
     let capacity = json!({"cpu": "1k", "memory": "1Ti", "pods": "1M"});
     let status = json!({
         "allocatable": capacity, "capacity": capacity, "daemonEndpoints": {"kubeletEndpoint": {"Port": 10247}}, "phase": "Running",
-        "addresses": [{"address": initial_objects::node_ip(number), "type": "InternalIP"}, {"address": name, "type": "Hostname"}],
+        "addresses": [{"address": initial_objects::node_ip(ip_index), "type": "InternalIP"}, {"address": name, "type": "Hostname"}],
         "nodeInfo": initial_objects::node_info(version),
     });
     fill(&mut node["status"], status);

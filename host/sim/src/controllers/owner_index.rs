@@ -99,6 +99,7 @@ impl Member {
     }
 }
 
+/// The members of one controller, by name.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     pub(super) members: BTreeMap<String, Member>,
@@ -126,11 +127,12 @@ impl Group {
 #[derive(Debug, Default)]
 pub(super) struct Members {
     groups: HashMap<String, Group>,
+    /// The uid of each member's controller, by the member's kind, namespace and name.
     owner_uids: HashMap<(Kind, String, String), String>,
 }
 
 impl Members {
-    /// Records the current state of an object; `None` if it is gone or has no controller.
+    /// Records the current state of an object, with the uid of its controller; `None` if it is gone or has no controller.
     pub(super) fn set(
         &mut self,
         kind: Kind,

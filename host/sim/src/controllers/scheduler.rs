@@ -24,6 +24,7 @@ const SCHEDULER_NAME: &str = "default-scheduler";
 /// Delay between a change and the next attempt to schedule waiting pods, so that one attempt covers many changes.
 const RESCHEDULE_DELAY: Duration = Duration::from_millis(10);
 
+/// Namespace and name.
 type PodKey = (String, String);
 
 /// Unschedulable pods. Pods with the same requirements wait in the same queue: if the first pod cannot be scheduled,
@@ -31,7 +32,8 @@ type PodKey = (String, String);
 #[derive(Debug, Default)]
 pub(super) struct Unscheduled {
     queues: HashMap<String, WaitQueue>,
-    /// For each pod, the key of its queue.
+    /// For each waiting pod, the key of its queue. A pod leaves its queue when its key is removed here; `reschedule` skips the
+    /// stale entry in the queue.
     queue_keys: HashMap<PodKey, String>,
 }
 
@@ -93,10 +95,12 @@ impl Worker {
         };
         let requirements = Requirements::from_pod_spec(&pod.value["spec"]);
         let queue_key = requirements.queue_key();
+        // The pod is already waiting in the right queue.
         if self.unscheduled.queue_keys.get(&key) == Some(&queue_key) {
             return;
         }
         self.unscheduled.queue_keys.remove(&key);
+        // If pods with the same requirements are waiting, this pod queues behind them.
         let failure = match self.unscheduled.queues.get(&queue_key) {
             Some(waiting) => Some(waiting.message.clone()),
             None => self.try_bind(&pod, &requirements).err(),

@@ -55,13 +55,14 @@ impl Worker {
             self.delete_finished(Kind::Pod, set);
             return;
         }
+        let max_creations = if parallel { BURST } else { 1 };
         let mut created = 0;
         if counts.total < desired || self.has_gap(set, counts.total) {
             for ordinal in 0..desired {
                 if self.has_ordinal(set, ordinal) {
                     continue;
                 }
-                if created == if parallel { BURST } else { 1 } {
+                if created == max_creations {
                     self.requeue(Kind::StatefulSet, set);
                     return;
                 }
@@ -71,9 +72,14 @@ impl Worker {
                 created += 1;
             }
         }
-        if created > 0 {
-            return;
+        if created == 0 {
+            self.delete_ordinals(set, desired, revision, parallel);
         }
+    }
+
+    /// Deletes surplus pods or, if there are none, the next pod of a rolling update.
+    fn delete_ordinals(&mut self, set: &Object, desired: u64, revision: &str, parallel: bool) {
+        // Both lists contain the ordinal, name and uid of a pod.
         let mut surplus: Vec<(u64, String, String)> = Vec::new();
         let mut outdated: Vec<(u64, String, String)> = Vec::new();
         let is_rolling_update = set.value["spec"]["updateStrategy"]["type"] != "OnDelete";
@@ -86,7 +92,7 @@ impl Worker {
                 .and_then(|suffix| suffix.parse().ok())
                 .unwrap_or(u64::MAX);
             let entry = (ordinal, name.clone(), member.uid.clone());
-            if entry.0 >= desired {
+            if ordinal >= desired {
                 surplus.push(entry);
             } else if is_rolling_update && member.revision != revision {
                 outdated.push(entry);

@@ -45,15 +45,7 @@ pub(crate) fn apply(
         let mut their_fields = parse_fields_v1(&entry["fieldsV1"]);
         let contested: Vec<FieldPath> = their_fields
             .intersection(&owned)
-            .filter(|p| {
-                let (current_value, applied_value) = (lookup(current, p), lookup(config, p));
-                // An empty map changes nothing when it is merged, so it is no conflict.
-                let is_no_op = applied_value
-                    .and_then(Value::as_object)
-                    .is_some_and(Map::is_empty)
-                    && current_value.is_some_and(Value::is_object);
-                current_value != applied_value && !is_no_op
-            })
+            .filter(|path| changes_field(current, config, path))
             .cloned()
             .collect();
         if contested.is_empty() {
@@ -102,6 +94,17 @@ pub(crate) fn apply(
     Ok(result)
 }
 
+/// True if applying `config` changes the field at `path`.
+fn changes_field(current: &Value, config: &Value, path: &[String]) -> bool {
+    let (current_value, applied_value) = (lookup(current, path), lookup(config, path));
+    // An empty map changes nothing when it is merged.
+    let is_no_op = applied_value
+        .and_then(Value::as_object)
+        .is_some_and(Map::is_empty)
+        && current_value.is_some_and(Value::is_object);
+    current_value != applied_value && !is_no_op
+}
+
 /// Paths of all fields that an applied configuration sets.
 fn applied_fields(config: &Value) -> BTreeSet<FieldPath> {
     let mut out = BTreeSet::new();
@@ -127,6 +130,8 @@ fn applied_fields(config: &Value) -> BTreeSet<FieldPath> {
     out
 }
 
+/// Adds the paths of the leaves of `value` to `out`. `field` is the key of `value`, which decides how a list is merged; it is
+/// empty for a list item.
 fn collect_fields(field: &str, value: &Value, path: &mut FieldPath, out: &mut BTreeSet<FieldPath>) {
     match value {
         Value::Object(map) if !map.is_empty() => {
@@ -234,6 +239,7 @@ fn lookup<'a>(value: &'a Value, path: &[String]) -> Option<&'a Value> {
         })
 }
 
+/// Removes the field at `path`, and the maps and lists that become empty.
 fn remove(value: &mut Value, path: &[String]) {
     let Some((step, rest)) = path.split_first() else {
         return;
@@ -272,6 +278,8 @@ fn remove(value: &mut Value, path: &[String]) {
     }
 }
 
+/// Merges `config` into `target`. `field` is the key of both, which decides how a list is merged; it is empty for the root and
+/// for a list item.
 fn overlay(field: &str, target: &mut Value, config: &Value) {
     match (target, config) {
         (Value::Object(target), Value::Object(config)) => {

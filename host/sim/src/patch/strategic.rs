@@ -107,7 +107,7 @@ fn merge_map(target: &mut Map<String, Value>, mut patch: Map<String, Value>) -> 
         let order = orders.remove(&key);
         merge_field(target, key, value, order)?;
     }
-    // The remaining orders belong to lists that the patch only reorders.
+    // The remaining orders belong to lists that the patch only reorders. Merging an empty list applies just the order.
     for (field, order) in orders {
         merge_field(target, field, Value::Array(Vec::new()), Some(order))?;
     }
@@ -225,6 +225,8 @@ fn merge_by_key(list: &mut Vec<Value>, items: Vec<Value>, merge_key: &str) -> Re
 
 /// Orders a merged list. Items that the patch mentions follow the patch's order, and all others keep their original
 /// order. When the two sequences are merged, an unmentioned item goes first only if it came first in the original list.
+///
+/// For example, the original `[a, b, c]` with the order `[c, a]` becomes `[b, c, a]`.
 fn order_items(
     list: Vec<Value>,
     order: &[Value],
@@ -247,9 +249,14 @@ fn order_items(
         mentioned.into_iter().peekable(),
         unmentioned.into_iter().peekable(),
     );
-    while let (Some(new), Some(old)) = (mentioned.peek(), unmentioned.peek()) {
-        let unmentioned_first = match (position(original, old), position(original, new)) {
-            (Some(old), Some(new)) => old < new,
+    while let (Some(next_mentioned), Some(next_unmentioned)) =
+        (mentioned.peek(), unmentioned.peek())
+    {
+        let unmentioned_first = match (
+            position(original, next_unmentioned),
+            position(original, next_mentioned),
+        ) {
+            (Some(unmentioned_index), Some(mentioned_index)) => unmentioned_index < mentioned_index,
             _ => false,
         };
         out.extend(if unmentioned_first {

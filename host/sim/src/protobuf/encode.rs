@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::{WIRE_FIXED_64, WIRE_LENGTH_DELIMITED, WIRE_VARINT};
 use crate::{
     go_types::{Field, GoType, Shape, decode_base64},
     json_accessors::str_or_empty,
@@ -42,7 +43,7 @@ pub(crate) fn encode_item(api_version: &str, kind: &str, value: &Value) -> Vec<u
     out
 }
 
-/// Encodes a list of items that [`encode_item`] has encoded.
+/// Encodes a list of items that [`encode_item`] has encoded. Fields: 1 = metadata, 2 = items.
 pub(crate) fn encode_list(
     api_version: &str,
     kind: &str,
@@ -59,6 +60,7 @@ pub(crate) fn encode_list(
     envelope(api_version, kind, &raw)
 }
 
+/// Wraps an encoded object in a `runtime.Unknown`, with the fields 1 = type meta and 2 = object.
 fn envelope(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     let mut type_meta = Vec::new();
     write_bytes_field(&mut type_meta, 1, api_version.as_bytes());
@@ -72,7 +74,7 @@ fn envelope(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Encodes a watch event, prefixed with its length.
+/// Encodes a watch event, prefixed with its length. Fields: 1 = type, 2 = a `RawExtension` whose field 1 is the object.
 pub(crate) fn encode_event(kind: &str, value: &Value) -> Vec<u8> {
     let mut object = Vec::new();
     write_bytes_field(&mut object, 1, &encode(value).unwrap_or_default());
@@ -128,9 +130,10 @@ fn write_field(out: &mut Vec<u8>, number: u64, go_type: GoType, value: &Value) {
         }
         (Shape::Bool, _) => write_varint_field(out, number, i64::from(*value == Value::Bool(true))),
         (Shape::Float, _) => {
-            write_tag(out, number, 1);
+            write_tag(out, number, WIRE_FIXED_64);
             out.extend(value.as_f64().unwrap_or_default().to_le_bytes());
         }
+        // A quantity and embedded JSON are both messages with their text in field 1.
         (Shape::Quantity, Value::String(_)) => write_bytes_field(
             out,
             number,
@@ -143,6 +146,7 @@ fn write_field(out: &mut Vec<u8>, number: u64, go_type: GoType, value: &Value) {
                 &message(&|out| write_bytes_field(out, 1, value.to_string().as_bytes())),
             );
         }
+        // Fields: 1 = type (1 for a string), 2 = integer, 3 = string.
         (Shape::IntOrString, Value::String(_)) => write_bytes_field(
             out,
             number,
@@ -156,6 +160,7 @@ fn write_field(out: &mut Vec<u8>, number: u64, go_type: GoType, value: &Value) {
             number,
             &message(&|out| write_varint_field(out, 2, value.as_i64().unwrap_or_default())),
         ),
+        // Fields: 1 = seconds, 2 = nanoseconds.
         (Shape::Time, _) => {
             let timestamp: jiff::Timestamp = str_or_empty(value).parse().unwrap_or_default();
             let encoded = message(&|out| {
@@ -169,6 +174,7 @@ fn write_field(out: &mut Vec<u8>, number: u64, go_type: GoType, value: &Value) {
                 write_field(out, number, *item_type, item);
             }
         }
+        // Each entry has the fields 1 = key and 2 = value.
         (Shape::Map(value_type), _) => {
             for (name, value) in value.as_object().into_iter().flatten() {
                 let entry = message(&|out| {
@@ -191,12 +197,12 @@ fn write_tag(out: &mut Vec<u8>, number: u64, wire_type: u64) {
 }
 
 fn write_varint_field(out: &mut Vec<u8>, number: u64, value: i64) {
-    write_tag(out, number, 0);
+    write_tag(out, number, WIRE_VARINT);
     write_varint(out, value.cast_unsigned());
 }
 
 fn write_bytes_field(out: &mut Vec<u8>, number: u64, value: &[u8]) {
-    write_tag(out, number, 2);
+    write_tag(out, number, WIRE_LENGTH_DELIMITED);
     write_varint(out, value.len() as u64);
     out.extend_from_slice(value);
 }

@@ -180,6 +180,7 @@ impl Collection {
                 Change::Remove(value) => (value, true),
             };
             let mut objects = self.objects.write();
+            // If another writer has changed or removed the object in the meantime, start again.
             let Some(in_namespace) = objects.namespaces.get_mut(namespace) else {
                 continue;
             };
@@ -269,6 +270,8 @@ impl Collection {
 
     /// A page of objects at `query.revision`. If that revision has been compacted, returns the oldest available
     /// revision as the error.
+    ///
+    /// `current_revision` is a function, because it must be called while the lock is held.
     pub(crate) fn page(
         &self,
         current_revision: &dyn Fn() -> u64,

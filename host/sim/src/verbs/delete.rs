@@ -19,6 +19,9 @@ use crate::{
     timestamps::{now_rfc3339, rfc3339},
 };
 
+/// About 34 years. A longer grace period could overflow the deletion timestamp.
+const MAX_GRACE_SECONDS: u64 = 1 << 30;
+
 /// `metav1.DeleteOptions`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct DeleteOptions {
@@ -136,6 +139,24 @@ fn check_preconditions(
     Ok(())
 }
 
+/// The grace period of a deletion. Only an unfinished pod on a node has one. As in Kubernetes, a negative period means 1 s.
+fn effective_grace_seconds(resource: &Resource, value: &Value, requested: Option<i64>) -> i64 {
+    let is_running_pod = resource.is("", "pods")
+        && !str_or_empty(&value["spec"]["nodeName"]).is_empty()
+        && !matches!(
+            value["status"]["phase"].as_str(),
+            Some("Succeeded" | "Failed")
+        );
+    if !is_running_pod {
+        return 0;
+    }
+    let seconds = requested
+        .or_else(|| value["spec"]["terminationGracePeriodSeconds"].as_i64())
+        .unwrap_or(30);
+    if seconds < 0 { 1 } else { seconds }
+}
+
+/// Decides whether a deletion removes the object, marks it as terminating, or changes nothing.
 fn plan_deletion(
     resource: &Resource,
     current: &Object,
@@ -152,20 +173,7 @@ fn plan_deletion(
         value["status"]["phase"] = json!("Terminating");
         return Change::Replace(value);
     }
-    let running_pod = resource.is("", "pods")
-        && !str_or_empty(&value["spec"]["nodeName"]).is_empty()
-        && !matches!(
-            value["status"]["phase"].as_str(),
-            Some("Succeeded" | "Failed")
-        );
-    let grace = if running_pod {
-        let seconds = grace_period_seconds
-            .or_else(|| value["spec"]["terminationGracePeriodSeconds"].as_i64())
-            .unwrap_or(30);
-        if seconds < 0 { 1 } else { seconds }
-    } else {
-        0
-    };
+    let grace = effective_grace_seconds(resource, &value, grace_period_seconds);
     if grace == 0 && !has_finalizers {
         // Pods get a deletion timestamp even if they are removed immediately.
         if resource.is("", "pods") {
@@ -174,12 +182,13 @@ fn plan_deletion(
         }
         return Change::Remove(value);
     }
+    // A repeated deletion can only shorten the grace period.
     let previous_grace = value["metadata"]["deletionGracePeriodSeconds"].as_i64();
     if terminating && previous_grace.unwrap_or(0) <= grace {
         return Change::Keep;
     }
     let deadline = jiff::Timestamp::now()
-        + std::time::Duration::from_secs(u64::try_from(grace).unwrap_or(0).min(1 << 30));
+        + std::time::Duration::from_secs(u64::try_from(grace).unwrap_or(0).min(MAX_GRACE_SECONDS));
     value["metadata"]["deletionTimestamp"] = json!(rfc3339(deadline));
     value["metadata"]["deletionGracePeriodSeconds"] = json!(grace);
     Change::Replace(value)

@@ -68,7 +68,8 @@ pub(super) fn run(call: &ApiCall<'_>, verb: &str, body: &Bytes) -> Result<ApiRes
             delete_instance(call, &instances)?;
             if is_manual {
                 modify(call, &resource, |vm| {
-                    request_start(vm, false);
+                    let starts_paused = false;
+                    request_start(vm, starts_paused);
                     Ok(())
                 })?;
             }
@@ -101,6 +102,7 @@ pub(super) fn run(call: &ApiCall<'_>, verb: &str, body: &Bytes) -> Result<ApiRes
         "pause" | "unpause" => modify(call, &resource, |instance| {
             set_paused(instance, call.subresource == "pause")
         })?,
+        // `addvolume` and `removevolume` change the spec of an instance, or of a VM's template.
         _ => modify(call, &resource, |value| {
             let instance = match &*resource.plural {
                 "virtualmachines" => object_field_mut(value, "spec")
@@ -125,6 +127,7 @@ fn accepts_any_media_type(headers: &HeaderMap) -> bool {
 
 fn find(call: &ApiCall<'_>, resource: &Arc<Resource>) -> Option<Arc<Object>> {
     let store = &call.shared.store;
+    // An update that changes nothing only reads the object.
     let outcome = store.update_infallible(resource, call.namespace, call.name, |_| Change::Keep);
     outcome.map(|outcome| Arc::clone(outcome.object()))
 }

@@ -18,6 +18,9 @@ use crate::{
 /// without a consistent snapshot.
 const EXPIRED_CONTINUE: &str = "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.";
 
+/// A smaller chunk is joined with the start or the end of its list, so that a small list is sent as a single chunk.
+const SMALL_CHUNK_BYTES: usize = 16 * 1024;
+
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Selectors {
     labels: LabelSelector,
@@ -169,14 +172,15 @@ fn full_list(call: &ApiCall<'_>) -> ApiResponse {
         call.resource.api_version()
     );
     match parts.first_mut() {
-        // Send small lists in a single chunk.
-        Some(first) if first.len() < 16 * 1024 => {
+        Some(first) if first.len() < SMALL_CHUNK_BYTES => {
             *first = Bytes::from([head.as_bytes(), first].concat());
         }
         _ => parts.insert(0, head.into()),
     }
     match parts.last_mut() {
-        Some(last) if last.len() < 16 * 1024 => *last = Bytes::from([last, &b"]}\n"[..]].concat()),
+        Some(last) if last.len() < SMALL_CHUNK_BYTES => {
+            *last = Bytes::from([last, &b"]}\n"[..]].concat())
+        }
         _ => parts.push(Bytes::from_static(b"]}\n")),
     }
     ApiResponse::new(StatusCode::OK, JSON, Body::parts(parts))
@@ -198,10 +202,12 @@ fn read_page(
     } else {
         Some(ContinueToken::decode(&params.continue_token)?)
     };
-    let exact = params.resource_version_match == "Exact"
-        // For compatibility with old clients, a limit with a revision and without `resourceVersionMatch` means exactly
-        // this revision.
-        || (params.limit > 0 && params.resource_version_match.is_empty() && requested.is_some_and(|rv| rv != 0));
+    // For compatibility with old clients, a limit with a revision and without `resourceVersionMatch` means exactly this
+    // revision.
+    let is_implicitly_exact = params.limit > 0
+        && params.resource_version_match.is_empty()
+        && requested.is_some_and(|rv| rv != 0);
+    let exact = params.resource_version_match == "Exact" || is_implicitly_exact;
     let query = Query {
         namespace: namespace_filter(call),
         revision: token
@@ -223,6 +229,7 @@ fn read_page(
         .page(&|| store.revision(), &query)
         .map_err(|_| match token {
             Some(token) => {
+                // A token without a revision continues from the current state.
                 let revision = None;
                 let token = ContinueToken { revision, ..token };
                 Status {

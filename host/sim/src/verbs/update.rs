@@ -88,6 +88,7 @@ fn prepare_update(call: &ApiCall<'_>, current: &Object, mut next: Value) -> Resu
     map.insert("apiVersion".to_owned(), json!(resource.api_version()));
     let status_only = call.subresource == "status";
     if status_only {
+        // Take the status and the metadata from the submitted object, and the rest, including the owners, from the old one.
         let (status, mut metadata) = (map.remove("status"), map.remove("metadata"));
         next = old.clone();
         set_or_remove(ensure_object(&mut next), "status", status);
@@ -169,11 +170,13 @@ fn check_versions(call: &ApiCall<'_>, current: &Object, next: &Value) -> Result<
     Ok(())
 }
 
-/// Preserves fields that the server has defaulted, if the client omits them.
+/// Preserves fields that the server has defaulted, if the client omits them. Also rejects changes to the immutable fields of
+/// pods and ConfigMaps.
 fn preserve_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Result<(), Status> {
     match (resource.group.as_str(), resource.plural.as_str()) {
         ("", "pods") => {
             preserve_spec_fields(old, next, &["nodeName"]);
+            // Only the spec gets defaults: `default_pod` would also fill in the status.
             let status = next["status"].clone();
             object_defaults::default_pod(next);
             next["status"] = status;

@@ -76,6 +76,7 @@ pub(super) fn run(call: &ApiCall<'_>) -> Result<ApiResponse, Status> {
         Duration::from_secs,
     );
     let now = Instant::now();
+    // A short watch gets its bookmark shortly before it ends, so that the client can resume from a recent revision.
     let first_bookmark = timeout.saturating_sub(Duration::from_secs(2));
     // The server treats every watch that starts with the existing objects as a watch list, if it allows bookmarks.
     let is_gzip = wants_initial
@@ -169,11 +170,14 @@ struct Watch {
     initial: std::vec::IntoIter<Arc<Object>>,
     /// True if the bookmark that ends the initial events has not been sent yet.
     initial_end_pending: bool,
+    /// True once an event has carried the column definitions of a table.
     columns_sent: bool,
+    /// The revision up to which events have been processed.
     since: u64,
     changed: watch::Receiver<u64>,
     deadline: Instant,
     next_bookmark: Instant,
+    /// True once an error event has been written, which ends the watch.
     failed: bool,
     is_gzip: bool,
 }
@@ -216,6 +220,7 @@ impl Watch {
             return None;
         }
         loop {
+            // Marks all changes so far as seen, so that `changed()` below waits for a later change.
             self.changed.borrow_and_update();
             match self.resource.collection.events_since(self.since) {
                 Ok(events) => {
@@ -251,7 +256,8 @@ impl Watch {
                     if wake == self.deadline {
                         return None;
                     }
-                    // All events of this resource were sent, so later revisions belong to other resources.
+                    // If no event has arrived since the check above, later revisions belong to other resources, and the
+                    // bookmark may skip them. Otherwise the next iteration sends the events first.
                     let current = self.store.revision();
                     if self.resource.collection.events_since(self.since).is_ok_and(|events| events.is_empty()) {
                         self.next_bookmark = Instant::now() + BOOKMARK_INTERVAL;
@@ -309,10 +315,12 @@ impl Watch {
             Shape::Object => self.write_value(out, kind, &object.value),
             Shape::Metadata => self.write_value(out, kind, &super::partial_metadata(object)),
             Shape::Table => {
+                let with_definitions = !self.columns_sent;
+                self.columns_sent = true;
                 let table = kubectl_table::render(
                     &self.resource,
                     std::iter::once(object),
-                    !std::mem::replace(&mut self.columns_sent, true),
+                    with_definitions,
                     &self.include_object,
                 );
                 let table = kubectl_table::with_metadata(table, object.revision, None, None);
