@@ -86,6 +86,7 @@ impl Args for BenchArgs {
     fn augment_args(command: Command) -> Command {
         // Arguments after the name stay unparsed: only the scenario's schema defines which flags take a value.
         let trailing_args = Arg::new(TRAILING_ARGS_ID)
+            // clap adds the outer brackets, so the usage shows `[NAME] [FLAGS]...`.
             .value_name("NAME] [FLAGS")
             .num_args(0..)
             .trailing_var_arg(true)

@@ -38,23 +38,32 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
         .after_long_help(examples(name))
         .with_standalone_help_page();
     let command = accept_global_flags(command);
-    let ignored = KPERF_COMMON_FLAGS
-        .into_iter()
-        .filter(|_| Role::from_schema(schema) == Some(Role::Scenario));
-    ignored.fold(command, |command, long| {
-        if has_flag(&command, long) {
-            return command;
-        }
-        let arg = Arg::new(Str::from(ignored_flag_id(long)))
-            .long(long)
-            .action(ArgAction::Set)
-            .allow_negative_numbers(true)
-            .hide(true);
-        command.arg(arg)
-    })
+    if Role::from_schema(schema) == Some(Role::Scenario) {
+        accept_kperf_flags(command)
+    } else {
+        command
+    }
 }
 
-/// The global flags have already taken effect; see `BenchArgs::verbosity`. A key of the scenario keeps its flag.
+/// Adds a hidden flag without effect for each of [`KPERF_COMMON_FLAGS`] that the command lacks.
+fn accept_kperf_flags(command: Command) -> Command {
+    KPERF_COMMON_FLAGS
+        .into_iter()
+        .fold(command, |command, long| {
+            if has_flag(&command, long) {
+                return command;
+            }
+            let arg = Arg::new(Str::from(ignored_flag_id(long)))
+                .long(long)
+                .action(ArgAction::Set)
+                .allow_negative_numbers(true)
+                .hide(true);
+            command.arg(arg)
+        })
+}
+
+/// Accepts `--verbose` and `--plain` after the scenario name, unless the scenario has a flag with that name. They have
+/// already taken effect; see `BenchArgs::verbosity`.
 fn accept_global_flags(mut command: Command) -> Command {
     for (long, short) in [("verbose", Some('v')), ("plain", None)] {
         if !has_flag(&command, long) {
@@ -117,7 +126,7 @@ pub(super) fn to_overrides(schema: &Value, matches: &ArgMatches) -> Vec<Override
                 flag.parse_value(text),
                 Origin::flag(format!("--{}", flag.long)),
             );
-            // The key may contain dots.
+            // Set the path directly, because `Override::new` would split a key at its dots.
             item.path = vec![flag.key];
             overrides.push(item);
         }
