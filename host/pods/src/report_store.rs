@@ -1,4 +1,7 @@
 //! Stores the status messages and reports of runners: in the ConfigMaps of a group, or in a directory.
+//!
+//! `runner` is always the index of a runner, and `count` the number of runners in the group. A report is compressed and
+//! split into parts, because the size of a ConfigMap is limited.
 
 mod config_maps;
 mod directory;
@@ -26,8 +29,9 @@ pub(crate) use config_maps::{
     start_config_map_name,
 };
 
-/// Maximum number of attempts to store a report, and the delay between them.
-const DELIVERY_RETRY: (u32, Duration) = (5, Duration::from_secs(5));
+/// Maximum number of attempts to store a report.
+const MAX_DELIVERY_ATTEMPTS: u32 = 5;
+const DELIVERY_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// A read or write that failed, after retries where applicable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -282,9 +286,9 @@ impl Store {
             }
         };
         let delivered = retry_with(deliver, |result, attempts| match result {
-            Err(error) if attempts < DELIVERY_RETRY.0 && !error.is_entry_error => {
+            Err(error) if attempts < MAX_DELIVERY_ATTEMPTS && !error.is_entry_error => {
                 tracing::warn!("cannot store the status and report, retrying: {error}");
-                Some(DELIVERY_RETRY.1)
+                Some(DELIVERY_RETRY_DELAY)
             }
             _ => None,
         });
@@ -363,8 +367,8 @@ fn cluster_poll_interval(count: u32) -> Duration {
     Duration::from_secs_f64((f64::from(count) / 500.0).max(0.25))
 }
 
-fn cluster_delivery_delay(count: u32) -> Duration {
-    Duration::from_secs_f64(f64::from(count) / 200.0)
+fn cluster_delivery_delay(runner: u32) -> Duration {
+    Duration::from_secs_f64(f64::from(runner) / 200.0)
 }
 
 #[cfg(test)]

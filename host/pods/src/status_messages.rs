@@ -49,7 +49,9 @@ pub struct StatusMessage {
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub series_classes: Value,
     pub message: String,
+    /// The number of parts in which the compressed report is stored; 0 without a report.
     pub parts: u32,
+    /// The length of the report, which readers verify together with its digest.
     pub bytes: u64,
     pub sha256: String,
 }

@@ -18,7 +18,7 @@ use kperf_engine::StopSignal;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    manifests::{ORCHESTRATOR, STORE_NAME, objects, worker_counts},
+    manifests::{ORCHESTRATOR, ORCHESTRATOR_INDEX, STORE_NAME, objects, worker_counts},
     permissions,
     spec::{LaunchSpec, SpecError},
 };
@@ -119,7 +119,7 @@ pub async fn launch(
         tokio::select! {
             biased;
             () = stop.aborted() => {}
-            result = uninterruptible_store.read_report(0, &status, None) => match result {
+            result = uninterruptible_store.read_report(ORCHESTRATOR_INDEX, &status, None) => match result {
                 Ok(bytes) => launched.results = Some(bytes),
                 // If the results were deleted in the meantime, there is nothing to keep for a later attempt.
                 Err(error) if spec.keep || error.is_not_found => {
@@ -135,6 +135,18 @@ pub async fn launch(
     if spec.keep || launched.read_error.is_some() {
         return launched;
     }
+    launched.cleanup = clean_up(cluster, &session, spec, stop, progress).await;
+    launched
+}
+
+/// Deletes the objects that the session has created, unless an abort cancels the cleanup.
+async fn clean_up(
+    cluster: &Cluster,
+    session: &Session,
+    spec: &LaunchSpec,
+    stop: &StopSignal,
+    progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
+) -> CleanupReport {
     progress(LaunchEvent::CleaningUp);
     let recorded = session.objects();
     let mut last_blocker = None;
@@ -146,15 +158,14 @@ pub async fn launch(
             last_blocker = Some(blocker.clone());
         }
     };
-    launched.cleanup = tokio::select! {
+    tokio::select! {
         biased;
         () = stop.aborted() => CleanupReport {
             errors: vec!["cleanup aborted".to_owned()],
             ..CleanupReport::default()
         },
         report = cleanup::clean_up(cluster, &spec.run, Some(&recorded), spec.timeout + CLEANUP_TIMEOUT, on_progress) => report,
-    };
-    launched
+    }
 }
 
 fn create_session(
@@ -205,7 +216,7 @@ async fn stop_orchestrator(
         Err(failure) if failure.code != Code::NotFound => return Err(api_error()(failure)),
         _ => {}
     }
-    let final_status = async || match store.read_status(0).await {
+    let final_status = async || match store.read_status(ORCHESTRATOR_INDEX).await {
         Ok(status) => Ok(status.filter(|status| status.state.is_final())),
         Err(error) if error.is_entry_error => Ok(None),
         Err(error) => Err(error),
@@ -318,6 +329,7 @@ struct Monitor {
     /// The latest message of the orchestrator.
     message: String,
     problems: ProblemHistory,
+    /// Whether the previous poll found the orchestrator's pod missing or succeeded.
     orchestrator_gone: bool,
 }
 
@@ -330,7 +342,7 @@ impl Monitor {
         spec: &LaunchSpec,
         progress: &(dyn Fn(LaunchEvent<'_>) + Sync),
     ) -> Result<Option<StatusMessage>, LaunchError> {
-        if let Some(status) = store.read_status(0).await? {
+        if let Some(status) = store.read_status(ORCHESTRATOR_INDEX).await? {
             if status.message != self.message && !status.message.is_empty() {
                 progress(LaunchEvent::Orchestrator(&status.message));
                 self.message.clone_from(&status.message);

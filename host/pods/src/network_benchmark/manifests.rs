@@ -55,6 +55,8 @@ pub const REPORT_PARTS: u32 = 32;
 
 /// Name of the orchestrator's pod, service account, Secret and Service.
 pub(crate) const ORCHESTRATOR: &str = "kperf-orchestrator";
+/// The store has entries for numbered pods, and the orchestrator is the only pod that writes to it.
+pub(crate) const ORCHESTRATOR_INDEX: u32 = 0;
 /// Name of the workers' service account and Secret, and prefix of the names of their pods.
 const WORKER: &str = "kperf-worker";
 /// Name prefix of the workers that run on the host network.
@@ -93,7 +95,8 @@ pub fn objects(spec: &LaunchSpec) -> Vec<Value> {
 }
 
 fn report_names() -> impl Iterator<Item = String> {
-    (0..REPORT_PARTS as usize).map(|part| report_config_map_name(STORE_NAME, 0, part))
+    (0..REPORT_PARTS as usize)
+        .map(|part| report_config_map_name(STORE_NAME, ORCHESTRATOR_INDEX, part))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,9 +8,10 @@ use serde_json::Value;
 use super::node_selection::SelectedNode;
 use crate::manifest_fragments::{NamespaceError, check_namespace};
 
-/// File names in [`Credentials`]. The orchestrator gets the first three; workers get the first and the last two.
+const CA_FILE: &str = "ca.pem";
+/// File names in [`Credentials`]. Each side gets the CA, and the files that start with its own name.
 const CREDENTIAL_FILES: [&str; 5] = [
-    "ca.pem",
+    CA_FILE,
     "orchestrator.pem",
     "orchestrator.key",
     "worker.pem",
@@ -60,7 +61,7 @@ impl Credentials {
     ) -> impl Iterator<Item = (&'static str, &'a [u8])> {
         self.0
             .iter()
-            .filter(move |(name, _)| **name == CREDENTIAL_FILES[0] || name.starts_with(component))
+            .filter(move |(name, _)| **name == CA_FILE || name.starts_with(component))
             .map(|(name, bytes)| (*name, bytes.as_slice()))
     }
 }
@@ -146,6 +147,7 @@ pub struct LaunchSpec {
     pub ports: Vec<ToolPort>,
     /// Network paths to measure, at least one.
     pub paths: Vec<TaskPath>,
+    /// Whether Istio injects a sidecar into each pod.
     pub inject: bool,
     /// Why the tool does not work with sidecars; empty if it does.
     pub mesh_refused: String,

@@ -85,7 +85,8 @@ pub async fn create(
     let ensure = || ensure_namespace(cluster, &spec.namespace, stop);
     ensure().await.map_err(without_cleanup)?;
     let result = create_or_clean_up(cluster, spec, stop).await;
-    // The cleanup of another group deletes the shared namespace if it finds no group there.
+    // The cleanup of another group deletes the shared namespace if it finds no group there. If that has happened since
+    // `ensure`, create the namespace again and retry once.
     if matches!(&result, Err((_, cleanup)) if cleanup.is_complete() && !stop.is_stopped())
         && matches!(namespace_exists(cluster, &spec.namespace).await, Ok(false))
     {
@@ -221,6 +222,7 @@ async fn ensure_namespace(
             // Users may be allowed to work in a namespace that they cannot read.
             Err(failure) if failure.code == Code::Forbidden => return Ok(()),
             Err(failure) => return Err(api_error()(failure)),
+            // The namespace is still terminating, so the creation of the group will report the error.
             Ok(_) => return Ok(()),
         }
     }
@@ -312,7 +314,7 @@ pub async fn delete(
         errors: vec![format!("{context}: {error}")],
         ..CleanupReport::default()
     };
-    let (scope, has_secrets) = match read_extent(cluster, group).await {
+    let Extent { scope, has_secrets } = match read_extent(cluster, group).await {
         Ok(extent) => extent,
         Err(error) => return error_report("nothing was deleted", error.to_string()),
     };
@@ -355,14 +357,20 @@ pub async fn delete(
     }
 }
 
-/// Returns the scope of the load's permissions, and whether the group has Secrets. If the plan is missing or invalid,
-/// assumes cluster-wide permissions and Secrets.
-async fn read_extent(
-    cluster: &Cluster,
-    group: &GroupRef,
-) -> Result<(PermissionScope, bool), LaunchError> {
+/// Decides which kinds and namespaces the deletion of a group has to search.
+struct Extent {
+    /// The scope of the load's permissions.
+    scope: PermissionScope,
+    has_secrets: bool,
+}
+
+/// If the plan is missing or invalid, assumes cluster-wide permissions and Secrets.
+async fn read_extent(cluster: &Cluster, group: &GroupRef) -> Result<Extent, LaunchError> {
     match group.plan(cluster).await {
-        Ok(plan) => Ok((plan.permission_scope, plan.has_secrets)),
+        Ok(plan) => Ok(Extent {
+            scope: plan.permission_scope,
+            has_secrets: plan.has_secrets,
+        }),
         Err(LaunchError::Stopped) => Err(LaunchError::Stopped),
         Err(LaunchError::Api { context, failure }) if failure.code != Code::NotFound => {
             Err(LaunchError::Api { context, failure })
@@ -372,7 +380,10 @@ async fn read_extent(
                 cluster_wide: true,
                 ..PermissionScope::default()
             };
-            Ok((scope, true))
+            Ok(Extent {
+                scope,
+                has_secrets: true,
+            })
         }
     }
 }
@@ -403,7 +414,8 @@ async fn delete_config_maps(
     let objects = RunObjects::from_kinds([(config_maps, namespaces)]).of_runner_group();
     let mut report = cleanup::clean_up(cluster, &group.run, Some(&objects), timeout, |_| {}).await;
     if report.is_complete() && !existing.is_empty() {
-        // The report lacks ConfigMaps that were already gone when the cleanup started, so correct the count.
+        // The report lacks ConfigMaps that were already gone when the cleanup started, so correct the count: all
+        // listed ConfigMaps, plus the plan.
         let deleted = report.deleted.entry("configmaps".to_owned()).or_default();
         *deleted = (*deleted).max(existing.len() as u64 + 1);
     }

@@ -29,7 +29,7 @@ const SIGNAL_EXIT_CODE_BASE: i64 = 128;
 #[derive(Debug, Default)]
 pub struct StartProblems {
     pub problems: Vec<PodProblem>,
-    /// Whether no runner can start or report unless a problem that is not transient ends.
+    /// Whether lasting problems block every runner, so that the group cannot deliver any report.
     pub(super) blocks_all_runners: bool,
 }
 
@@ -39,10 +39,10 @@ impl StartProblems {
         let mut problems = diagnose_pods(pending_pods);
         // The Job's status may lag behind the list of pods.
         let unfinished_pods = pending_pods.len().max(status.job.active_pods as usize);
-        let are_pods_blocked = problems.iter().filter(is_lasting).count() == unfinished_pods;
+        let are_all_pods_blocked = problems.iter().filter(is_lasting).count() == unfinished_pods;
         problems.extend(creation);
         Self {
-            blocks_all_runners: are_pods_blocked
+            blocks_all_runners: are_all_pods_blocked
                 && !status.may_have_reports()
                 && problems.iter().any(|problem| is_lasting(&problem)),
             problems,
@@ -178,6 +178,7 @@ pub async fn diagnose_missing_runners(
     let mut missing = BTreeMap::new();
     for status in list_statuses(cluster, namespace, Some(group)).await? {
         if let Some(problem) = diagnose_pod_creation(cluster, namespace, &status).await {
+            // The problem does not name runners. Assign it to all, and correct those that have a pod below.
             let without_pod = MissingRunner {
                 reason: with_message(&problem.reason, &problem.message),
                 ..MissingRunner::default()

@@ -19,6 +19,15 @@ use crate::{
 const FIRST_POD_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The result of a dry run of a Job's pods.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum DryRun {
+    Admitted,
+    Rejected,
+    /// The dry run is not permitted, or has failed.
+    Unavailable,
+}
+
 /// Requires the group's service account. If the pods are rejected for another reason, the Job keeps the default
 /// requests, and its events show the reason.
 pub(super) async fn create_job(
@@ -26,21 +35,23 @@ pub(super) async fn create_job(
     spec: &GroupSpec,
     job: &Value,
 ) -> Result<(), LaunchError> {
-    if spec.resources == spec.explicit_resources {
+    let has_default_requests = spec.resources != spec.explicit_resources;
+    if !has_default_requests {
         return create_one(session, job).await;
     }
     let mut fallback = job.clone();
     fallback["spec"]["template"]["spec"]["containers"][0]["resources"] =
         spec.explicit_resources.clone();
     match check_admission(session, spec, job).await {
-        Some(false) if check_admission(session, spec, &fallback).await == Some(true) => {
+        DryRun::Rejected if check_admission(session, spec, &fallback).await == DryRun::Admitted => {
             create_one(session, &fallback).await?
         }
         // Without a dry run, only the Job controller can show whether the pods are admitted.
-        None if try_job(session, spec, job).await? => return Ok(()),
-        None if try_job(session, spec, &fallback).await? => {}
+        DryRun::Unavailable if try_job(session, spec, job).await? => return Ok(()),
+        DryRun::Unavailable if try_job(session, spec, &fallback).await? => {}
         _ => return create_one(session, job).await,
     }
+    // Only the arms that have created the fallback get here.
     tracing::warn!(
         "runner group {}: namespace {} rejects the default resource requests, so the runners omit them; set other values with --runner-requests",
         spec.name,
@@ -49,13 +60,15 @@ pub(super) async fn create_job(
     Ok(())
 }
 
-/// Returns whether the pods are admitted, and warns if they get a CPU limit. Returns `None` if a dry run is not
-/// permitted or fails.
-async fn check_admission(session: &Session, spec: &GroupSpec, job: &Value) -> Option<bool> {
+/// Creates a pod as a dry run, and warns if admission gives it a CPU limit.
+async fn check_admission(session: &Session, spec: &GroupSpec, job: &Value) -> DryRun {
     let (template, count) = (&job["spec"]["template"], spec.bundle.plan.count);
     let prediction = pod_admission::predict(session.cluster(), &spec.namespace, template, count);
-    let Admission::Admitted { added_cpu_limit } = prediction.await.ok()?? else {
-        return Some(false);
+    let Ok(Some(admission)) = prediction.await else {
+        return DryRun::Unavailable;
+    };
+    let Admission::Admitted { added_cpu_limit } = admission else {
+        return DryRun::Rejected;
     };
     if let Some(limit) = added_cpu_limit {
         tracing::warn!(
@@ -64,7 +77,7 @@ async fn check_admission(session: &Session, spec: &GroupSpec, job: &Value) -> Op
             kperf_text::line(&limit)
         );
     }
-    Some(true)
+    DryRun::Admitted
 }
 
 /// Creates the Job, and returns whether it gets a pod. A Job without pods is deleted again.

@@ -15,18 +15,24 @@ use crate::{
 };
 
 const PURPOSE: &str = "a runner group";
+/// Values of [`Permission::namespaced`].
+const NAMESPACED: bool = true;
+const CLUSTER_SCOPED: bool = false;
+/// The runners get a Role in each namespace that the load uses.
 const IN_LOAD_NAMESPACE: &[Permission] = &[ROLES, ROLE_BINDINGS];
-const FOR_COMMANDS: &[Permission] = &[Permission::new(&["watch"], "", "configmaps", true)];
+/// The runners watch a ConfigMap for the launcher's commands.
+const FOR_COMMANDS: &[Permission] = &[Permission::new(&["watch"], "", "configmaps", NAMESPACED)];
 
 /// Returns the required permissions. `cluster_wide` is true if the load also uses namespaces other than the group's.
 pub fn required_permissions(cluster_wide: bool) -> Vec<Permission> {
     let job_verbs = &["create", "get", "list", "deletecollection"];
-    let cluster_scoped = |group, resource| Permission::new(LIFECYCLE_VERBS, group, resource, false);
+    let cluster_scoped =
+        |group, resource| Permission::new(LIFECYCLE_VERBS, group, resource, CLUSTER_SCOPED);
     let mut permissions = vec![
         CONFIG_MAPS,
-        Permission::new(LIFECYCLE_VERBS, "", "secrets", true),
-        Permission::new(job_verbs, "batch", "jobs", true),
-        Permission::new(&["list", "deletecollection"], "", "pods", true),
+        Permission::new(LIFECYCLE_VERBS, "", "secrets", NAMESPACED),
+        Permission::new(job_verbs, "batch", "jobs", NAMESPACED),
+        Permission::new(&["list", "deletecollection"], "", "pods", NAMESPACED),
         SERVICE_ACCOUNTS,
         ROLES,
         ROLE_BINDINGS,
@@ -55,7 +61,8 @@ pub fn add_intents(
     if accepts_commands {
         intents.add_host_permissions(FOR_COMMANDS, namespace);
     }
-    let removal = Permission::new(&["get", "delete"], "", "namespaces", false);
+    // Without this permission, the group's namespace is merely left in place.
+    let removal = Permission::new(&["get", "delete"], "", "namespaces", CLUSTER_SCOPED);
     intents.optional_mut().add_host_permissions(&[removal], "");
 }
 

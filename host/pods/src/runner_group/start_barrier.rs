@@ -68,7 +68,8 @@ pub async fn agree_on_start(
     let min_margin = store.min_start_margin(plan.count);
     let barrier = async {
         let mut margin = StartMargin::new(min_margin, store.poll_interval(plan.count));
-        // The leader cannot observe this runner's connection or node, so the status reports a round trip.
+        // This read only measures a round trip. The status reports it, because the leader cannot observe this runner's
+        // connection or node.
         let read_at = Instant::now();
         store.read_start().await?;
         let round_trip = read_at.elapsed();
@@ -112,7 +113,7 @@ async fn wait_for_start_time(
         if let Some(start) = store.read_start().await? {
             return Ok(start);
         }
-        // Includes a late wake-up on a busy node.
+        // Measuring from the due time includes a late wake-up on a busy node.
         margin.observe(poll_due.elapsed());
         if Instant::now() >= leads_from {
             let timed_out = ready_at.elapsed() >= plan.ready_timeout();
@@ -124,11 +125,12 @@ async fn wait_for_start_time(
                 let proposed_at = Instant::now();
                 match store.propose_start(&start, margin.current() / 2).await? {
                     ProposalOutcome::Accepted => return Ok(start),
+                    // Another leader was faster, so read its start time without a delay.
                     ProposalOutcome::Conflict => {
                         poll_due = Instant::now();
                         continue;
                     }
-                    // A proposal consists of a read and a write.
+                    // A proposal consists of a read and a write, and the margin expects the time of one request.
                     ProposalOutcome::Unconfirmed => margin.observe(proposed_at.elapsed() / 2),
                 }
             }
@@ -154,6 +156,7 @@ fn leader_takeover_delay(
     if runner == 0 {
         return Duration::ZERO;
     }
+    // Runner 1 is in tier 1, runners 2 and 3 in tier 2, runners 4 to 7 in tier 3, and so on.
     let tier = |runner: u32| u32::BITS - runner.leading_zeros();
     let tiers = tier(plan.count) + 1;
     let sequential_delay = leader_timeout + poll_interval * 2 * runner;

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL_PER_RUNNER: Duration = Duration::from_millis(5);
 /// Minimum interval between reads of pods and events while runners are not ready.
 const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(2);
-/// Time after the start beyond which an idle group is not waited for, even if the clocks are skewed.
+/// This long after the agreed start, runners that are not ready have missed it, even if the clocks are skewed.
 const JOIN_CUTOFF: Duration = Duration::from_secs(5);
 
 /// Waits until all runners of a group have exited or reported. Runners that missed the start are ignored: they will not
@@ -61,11 +61,8 @@ pub async fn wait_until_finished(
         if status.state == GroupState::Finished || reported == count {
             return Ok(status);
         }
-        if 0 < ready
-            && ready < count
-            && status.active == 0
-            && is_past_join_cutoff(store.read_start().await?)
-        {
+        let has_only_late_runners_left = 0 < ready && ready < count && status.active == 0;
+        if has_only_late_runners_left && is_past_join_cutoff(store.read_start().await?) {
             return Ok(status);
         }
         if Instant::now() >= next_diagnosis {
@@ -112,6 +109,7 @@ async fn fetch_status(
     group: &str,
     stop: &StopSignal,
 ) -> Result<GroupStatus, LaunchError> {
+    // The outer result has the API failures, which may be retried. The inner result has all other errors.
     let request = retry_idempotent(stop, || async {
         match list_statuses(cluster, namespace, Some(group)).await {
             Err(LaunchError::Api { failure, .. }) => Err(failure),
