@@ -62,6 +62,7 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
 /// Atomically writes a file that only its owner may read, such as a kubeconfig.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     create_parent_dirs(path)?;
+    // A rename would replace a device or a pipe, such as `/dev/stdout`, so write to it directly.
     if fs::metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
         return OpenOptions::new()
             .write(true)

@@ -20,7 +20,10 @@ const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Shows that a step is in progress, until it is dropped: a spinner on a terminal, or else a line when its text changes.
 #[derive(Debug)]
-pub struct SlowStep(Option<(Sender<()>, JoinHandle<()>)>);
+pub struct SlowStep(
+    /// The thread that shows the progress, and its channel. Nothing is sent: dropping the sender ends the thread.
+    Option<(Sender<()>, JoinHandle<()>)>,
+);
 
 impl SlowStep {
     /// Shows nothing if warnings are muted, for example by `RUST_LOG=error`.
@@ -44,7 +47,8 @@ impl SlowStep {
             return Self(None);
         }
         Self::after(DELAY, move |ended| {
-            if summary::style(true).colour {
+            let on_stderr = true;
+            if summary::style(on_stderr).colour {
                 spin(text, ended);
             } else {
                 print_changes(text, ended);

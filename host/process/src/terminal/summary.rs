@@ -64,10 +64,11 @@ impl Summary {
 
 /// Prints the figures of a run that has no result yet, on standard error.
 pub fn print_interim(report: &Report) {
-    let figures = render_report(report, style(true));
+    let on_stderr = true;
+    let figures = render_report(report, style(on_stderr));
     // The line breaks keep a progress bar from overwriting the text.
     let text = format!("\n\nThe cleanup is still running. The figures so far:\n\n{figures}\n");
-    print_sanitised(&text, true).ok();
+    print_sanitised(&text, on_stderr).ok();
 }
 
 impl Summaries {
@@ -100,8 +101,9 @@ impl Summaries {
         if print(exit, on_stderr) {
             return exit;
         }
-        let exit = exit.combine(Exit::Output);
-        print(exit, true);
+        // Standard output has failed, so report that on standard error.
+        let (exit, on_stderr) = (exit.combine(Exit::Output), true);
+        print(exit, on_stderr);
         exit
     }
 }
