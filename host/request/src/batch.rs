@@ -1,4 +1,7 @@
 //! Columnar request batches and their validation.
+//!
+//! A source of requests declares templates, and each request refers to a template by its index. A request may replace
+//! the template's path and body. These bytes share one buffer, the arena: `path 0, body 0, path 1, body 1, …`.
 
 use std::ops::Range;
 
@@ -137,7 +140,9 @@ impl Batch {
         &mut self,
         mut new_body: impl FnMut(u32, &[u8], &[u8]) -> Option<Vec<u8>>,
     ) {
-        let (mut arena, mut lengths, mut copied) = (Vec::new(), Vec::new(), 0);
+        let (mut arena, mut lengths) = (Vec::new(), Vec::new());
+        // The offset up to which the old arena has been copied or replaced.
+        let mut copied = 0;
         for row in self.rows() {
             if let Some(body) = new_body(row.template, self.bytes(&row.path), self.bytes(&row.body))
             {

@@ -101,8 +101,9 @@ pub fn redact_server_text(text: &str) -> String {
             || is_secret_name(&field)
     };
     let object = quoted_structure(text)
-        .filter(|(range, _)| field_names(&text[range.clone()]).any(is_content));
-    let mut text = redact_queries(&replace(text, object.map(|(range, _)| range)));
+        .map(|structure| structure.range)
+        .filter(|range| field_names(&text[range.clone()]).any(is_content));
+    let mut text = redact_queries(&replace(text, object));
     for secret in known_secrets().iter() {
         text = text.replace(secret, PLACEHOLDER);
     }
@@ -113,12 +114,13 @@ pub fn redact_server_text(text: &str) -> String {
 /// Registered secrets stay, because a generator could otherwise censor any message by putting its words into a query.
 pub fn redact_output(text: &str) -> String {
     let lines = text.split('\n').map(|line| {
-        let secret = quoted_structure(line).filter(|(range, is_truncated)| {
+        let secret = quoted_structure(line).filter(|structure| {
+            let quoted = &line[structure.range.clone()];
             // The kind follows the data, so a truncated object may be a Secret.
-            (*is_truncated || line.contains("Secret"))
-                && field_names(&line[range.clone()]).any(|field| DATA_FIELDS.contains(&&*field))
+            (structure.is_truncated || line.contains("Secret"))
+                && field_names(quoted).any(|field| DATA_FIELDS.contains(&&*field))
         });
-        redact_queries(&replace(line, secret.map(|(range, _)| range)))
+        redact_queries(&replace(line, secret.map(|structure| structure.range)))
     });
     lines.collect::<Vec<_>>().join("\n")
 }
@@ -143,7 +145,8 @@ fn is_secret_name(name: &str) -> bool {
     SECRET_SUFFIXES.iter().any(|suffix| name.ends_with(suffix))
 }
 
-/// Splits off the name at the end of a text, and converts it to lower case without separators.
+/// Splits off the name at the end of a text, and converts it to lower case without separators: `?API_Key` gives
+/// `("?", "apikey")`.
 fn split_name(text: &str) -> (&str, String) {
     let before = text.trim_end_matches(|c: char| c.is_ascii_alphanumeric() || "_-.".contains(c));
     let name = text[before.len()..]
@@ -158,8 +161,10 @@ fn secret_parameters(text: &str, ends_value: fn(char) -> bool) -> Vec<Range<usiz
     let mut end = 0;
     for (equals, _) in text.match_indices('=') {
         let (before, name) = split_name(&text[..equals]);
+        let is_in_previous_value = equals < end;
         // HTML escapes `&` as `&amp;`, and Go's JSON as `\u0026`.
-        if equals < end || !before.ends_with(['?', '&', ';', '\\']) {
+        let starts_parameter = before.ends_with(['?', '&', ';', '\\']);
+        if is_in_previous_value || !starts_parameter {
             continue;
         }
         let min_bytes = match &*name {
@@ -180,17 +185,23 @@ fn secret_parameters(text: &str, ends_value: fn(char) -> bool) -> Vec<Range<usiz
     ranges
 }
 
-/// Finds the range from the first to the last bracket of structures in JSON or in Go's syntax, and whether the last
-/// structure is truncated. The structures are not parsed, because they may be escaped any number of times.
-fn quoted_structure(text: &str) -> Option<(Range<usize>, bool)> {
+/// The part of a text that quotes objects, in JSON or in Go's syntax.
+struct QuotedStructure {
+    /// From the first to the last bracket, or to the end of the text if the last object is truncated.
+    range: Range<usize>,
+    is_truncated: bool,
+}
+
+/// The structures are not parsed, because they may be escaped any number of times.
+fn quoted_structure(text: &str) -> Option<QuotedStructure> {
     let start = text.find('{').into_iter().chain(text.find("map[")).min()?;
     let rest = &text[start..];
     let is_truncated = rest.matches(['{', '[']).count() > rest.matches(['}', ']']).count();
     let last = rest.rfind(['}', ']']).filter(|_| !is_truncated);
-    Some((
-        start..last.map_or(text.len(), |last| start + last + 1),
+    Some(QuotedStructure {
+        range: start..last.map_or(text.len(), |last| start + last + 1),
         is_truncated,
-    ))
+    })
 }
 
 /// The names that precede a colon, with or without quotes.

@@ -146,6 +146,7 @@ pub enum Creation {
     Pending,
     /// The status is `201 Created`.
     Certain,
+    /// The outcome does not show it, as after a timeout, a 5xx status or a retry.
     Possible,
     /// The status of the only attempt is `403 Forbidden`.
     Forbidden,
