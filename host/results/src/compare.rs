@@ -134,7 +134,8 @@ pub struct Comparison {
 /// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. Send
 /// lag affects only the metrics that it could have changed.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
-    let mut comparison = compare_as_one_of(1, Stopping::Fixed, before, after, tolerances);
+    let comparisons = 1;
+    let mut comparison = compare_as_one_of(comparisons, Stopping::Fixed, before, after, tolerances);
     // A table checks the loads and the tolerances itself, because its variants may differ on purpose.
     let runs = [before, after].map(run_selection::valid).concat();
     let measures = Vec::from_iter(comparison.rows.iter().map(|row| row.measure));
@@ -162,7 +163,8 @@ pub fn trim(report: &mut Report) {
     }
 }
 
-/// Like [`compare`], but shares the significance level among this many `comparisons`, and among the looks at each.
+/// Like [`compare`], but shares the significance level among this many `comparisons`, and among the looks at each. A
+/// look is one evaluation of an experiment that adds runs until it has a result.
 pub(crate) fn compare_as_one_of(
     comparisons: usize,
     stopping: Stopping,
@@ -170,21 +172,25 @@ pub(crate) fn compare_as_one_of(
     after: &[Report],
     tolerances: &[Tolerance],
 ) -> Comparison {
-    let input = (before, after);
+    let (input_before, input_after) = (before, after);
     let (mut before, mut after) = (run_selection::valid(before), run_selection::valid(after));
     if after.is_empty() && !before.is_empty() {
         // If no run after the change has a successful request, that is the result of the comparison.
-        after = run_selection::without_success(input.1);
+        after = run_selection::without_success(input_after);
     }
     for runs in [&mut before, &mut after] {
         runs.sort_by_key(|run| repetition(run));
     }
     let mut comparison = compare_runs(&before, &after, tolerances, comparisons, stopping);
-    let mut findings = run_selection::exclusion_findings(input.0, &before, "before");
-    findings.extend(run_selection::exclusion_findings(input.1, &after, "after"));
+    let mut findings = run_selection::exclusion_findings(input_before, &before, "before");
+    findings.extend(run_selection::exclusion_findings(
+        input_after,
+        &after,
+        "after",
+    ));
     findings.append(&mut comparison.findings);
     comparison.findings = findings;
-    comparison.input_runs = (input.0.len(), input.1.len());
+    comparison.input_runs = (input_before.len(), input_after.len());
     let is_latency_regression =
         |row: &Row| row.verdict == Verdict::Regression && row.measure.is_latency();
     if !comparison.has_enough_runs() {
@@ -195,7 +201,7 @@ pub(crate) fn compare_as_one_of(
         comparison.findings.extend(finding);
     }
     if is_success(comparison.outcome()) {
-        let missing = MissingResults::detect(input.0, input.1, tolerances);
+        let missing = MissingResults::detect(input_before, input_after, tolerances);
         let finding = (comparison.evidence).check_signs(missing, comparison.rows.iter());
         comparison.findings.extend(finding);
     }
@@ -229,16 +235,17 @@ fn compare_runs(
     findings.extend(comparability::check_interleaved(before, after));
 
     let all_runs = [before, after].concat();
-    let [old, new] = [before, after].map(run_selection::unfinished);
-    let complete_runs = (runs.0 - old.len(), runs.1 - new.len());
-    let skipped = Vec::from_iter(old.into_iter().chain(new.iter().map(|run| runs.0 + run)));
+    let [unfinished_before, unfinished_after] = [before, after].map(run_selection::unfinished);
+    let complete_runs = (
+        before.len() - unfinished_before.len(),
+        after.len() - unfinished_after.len(),
+    );
+    // The indices in `all_runs` of the runs that count only in the error ratios.
+    let skipped_after = unfinished_after.iter().map(|run| before.len() + run);
+    let skipped = Vec::from_iter(unfinished_before.into_iter().chain(skipped_after));
     findings.extend(run_selection::unfinished_finding(&all_runs, &skipped));
     let mut metrics = collect_samples(before, after, &skipped, tolerances);
-    let mut primary = metrics.iter().filter(|metric| metric.is_primary).peekable();
-    let has_primary = primary.peek().is_some();
-    let is_shared = primary.any(|metric| !metric.before.is_empty() && !metric.after.is_empty());
-    // Unless both sides share a primary metric (of a load or a benchmark), the other metrics are not comparable.
-    if runs.0 == 0 || runs.1 == 0 || has_primary && !is_shared {
+    if before.is_empty() || after.is_empty() || has_only_one_sided_primaries(&metrics) {
         metrics.clear();
     }
     // A metric that is absent after the change counts as missing only if every run before the change had it.
@@ -255,15 +262,13 @@ fn compare_runs(
     }));
 
     let mut overall = overall_latency(&existing, complete_runs);
-    let lagged = overall
-        .iter_mut()
-        .chain(&mut existing)
-        .filter_map(|metric| {
-            metric
-                .exclude_lagged(tolerances)
-                .then(|| metric.measure.title(&metric.name))
-        });
-    findings.extend(run_selection::lag_finding(lagged));
+    let mut lagged = Vec::new();
+    for metric in overall.iter_mut().chain(&mut existing) {
+        if metric.exclude_lagged(tolerances) {
+            lagged.push(metric.measure.title(&metric.name));
+        }
+    }
+    findings.extend(run_selection::lag_finding(lagged.into_iter()));
     let alpha = alpha_per_row(existing.iter(), overall.is_some(), tolerances);
     let overall = overall
         .iter()
@@ -280,6 +285,7 @@ fn compare_runs(
         })
         .collect();
     inconclusive::withhold_improvements_after_failures(&mut rows);
+    // The estimated number of additional runs must not affect the order.
     rows.sort_by_key(|row| match row.verdict {
         Verdict::Inconclusive(_) => (row.is_informational, Verdict::Inconclusive(None)),
         verdict => (row.is_informational, verdict),
@@ -304,6 +310,16 @@ fn compare_runs(
     }
 }
 
+/// True if there are primary metrics (of a load or a benchmark), but none that both sides have. The other metrics are
+/// then not comparable either.
+fn has_only_one_sided_primaries(metrics: &[MetricSamples]) -> bool {
+    let mut primary = metrics.iter().filter(|metric| metric.is_primary).peekable();
+    let has_primary = primary.peek().is_some();
+    let is_shared = primary.any(|metric| !metric.before.is_empty() && !metric.after.is_empty());
+    has_primary && !is_shared
+}
+
+/// The significance level of each row other than the overall latency. Informational rows take no share.
 fn alpha_per_row<'a>(
     rows: impl Iterator<Item = &'a MetricSamples>,
     has_overall: bool,

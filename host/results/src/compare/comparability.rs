@@ -264,14 +264,15 @@ pub(crate) struct LoadIntensities {
 impl LoadIntensities {
     pub(crate) fn add(&mut self, report: &Report) {
         for (name, load) in loads(report) {
-            let setting = |key, label| load.setting(key).filter(|_| report.label(label).is_none());
-            let rate = setting("rate", "rate");
+            // An experiment labels each run with the settings that it varies.
+            let unvaried = |key, label| load.setting(key).filter(|_| report.label(label).is_none());
+            let rate = unvaried("rate", "rate");
             // The clients determine the intensity only in a closed loop.
-            let clients = setting("clients", "client").filter(|_| rate == Some("0"));
+            let clients = unvaried("clients", "client").filter(|_| rate == Some("0"));
             let intensity =
                 [rate, load.setting("stages"), clients].map(|value| value.map(str::to_owned));
-            self.differ |=
-                *self.first.entry(name).or_insert_with(|| intensity.clone()) != intensity;
+            let first = self.first.entry(name).or_insert_with(|| intensity.clone());
+            self.differ |= *first != intensity;
         }
     }
 
@@ -347,7 +348,8 @@ pub(super) fn check_interleaved(before: &[&Report], after: &[&Report]) -> Option
     let (before, after) = (starts(before), starts(after));
     let precedes = |first: &[u64], second: &[u64]| first.iter().max() < second.iter().min();
     let in_blocks = precedes(&before, &after) || precedes(&after, &before);
-    (in_blocks && before.len() + after.len() > 2).then(|| {
+    let can_interleave = before.len() + after.len() > 2;
+    (in_blocks && can_interleave).then(|| {
         let message = "the runs were not interleaved, so drift in the environment can look like a regression or an improvement; alternate the before and after runs";
         Finding::info(code::COMPARE_NOT_IN_TURNS, message)
     })

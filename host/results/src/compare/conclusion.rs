@@ -92,6 +92,7 @@ impl<'a> Conclusion<'a> {
     /// For example `improvement: overall latency 32× lower and 2 more; no regression`. `since` dates a change.
     pub(super) fn describe(&self, since: impl Fn(&Row) -> Option<String>) -> String {
         let mut parts = Vec::new();
+        // If only secondary metrics have changed, the text starts with the overall latency, which has not.
         if self.changes().next().is_some_and(|row| !row.is_main()) {
             let is_overall = |row: &&&Row| row.measure == Measure::OverallLatency;
             parts.extend(self.0.iter().find(is_overall).map(|row| {
@@ -134,6 +135,7 @@ impl<'a> Conclusion<'a> {
     /// States what runs without a regression have ruled out, or else the largest regression that they could have missed.
     pub(super) fn describe_sensitivity(&self) -> Option<String> {
         let undecided = self.0.iter().filter(|row| row.may_hide_regression);
+        // The worse end of each confidence interval, as a positive regression.
         let missed = undecided.filter_map(|row| {
             let (low, high) = row.interval?;
             Some((row, if row.measure.sign() < 0.0 { -low } else { high }))

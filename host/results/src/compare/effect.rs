@@ -1,4 +1,13 @@
 //! The procedure that `compare` and tables share: estimates a change from two sets of runs, and tests it.
+//!
+//! A difference has two kinds of uncertainty:
+//!
+//! - The sampling error comes from the variation between runs. More runs reduce it.
+//! - The range comes from the bounds of inexact samples, for example after send lag, and from missing work: requests or
+//!   objects that have no latency. More runs do not reduce it.
+//!
+//! A regression must be significant for the whole range. Bounds *block* a gate if they make it inconclusive whenever
+//! they allow a regression. Ranges are `[low, high]`, and error bounds are the distances `[below, above]` from a value.
 
 use run_result::experiment::Bound;
 
@@ -57,6 +66,7 @@ pub(crate) struct Criteria {
     pub(crate) tolerance: f64,
     /// Differences up to this margin count as equivalent.
     pub(crate) equivalence_margin: f64,
+    /// Smaller differences are ignored, even if they are significant.
     min_effect: f64,
     has_tolerance: bool,
     /// The regression that a pass has to rule out. `None` if the metric fails only when it is significantly worse.
@@ -70,6 +80,14 @@ pub(crate) struct Criteria {
     pub(crate) is_two_sided: bool,
     /// True if the error ratio has a tolerance, so that failures do not block the gate of a latency.
     pub(crate) tolerates_failures: bool,
+}
+
+/// How far missing work may raise a latency, on the logarithmic scale.
+#[derive(Clone, Copy, Default)]
+struct IncreaseFromMissing {
+    total: f64,
+    /// The part that can block a gate: 0 if the work consists of failures that the user tolerates.
+    blocking: f64,
 }
 
 impl Criteria {
@@ -158,23 +176,26 @@ impl Criteria {
             self.min_effect = MEMORY_VARIATION.ln_1p();
             self.equivalence_margin = self.min_effect;
         }
-        self.min_effect = before.mean_of(|run| run.min_effect).max(self.min_effect);
-        // No number of runs can rule out a change below the resolution.
         let resolution = before.mean_of(|run| run.min_effect);
+        self.min_effect = resolution.max(self.min_effect);
+        // No number of runs can rule out a change below the resolution.
         self.pass_margin = self.pass_margin.map(|margin| margin.max(resolution));
         self
     }
 
-    /// How far missing work may raise the latency of `side`, and the part of that which can block a gate.
-    fn max_increase_from_missing(&self, side: &Samples, other: &Samples) -> [f64; 2] {
+    /// How far missing work may raise the latency of `side`.
+    fn max_increase_from_missing(&self, side: &Samples, other: &Samples) -> IncreaseFromMissing {
         let increase = side.max_increase_from_missing();
         // If the other side lacks as much work, the remaining samples are comparable.
         if increase == 0.0 || !side.is_censored() && !self.lacks_more_work(side, other) {
-            return [0.0; 2];
+            return IncreaseFromMissing::default();
         }
         let is_tolerated =
             self.tolerates_failures && side.missing_kinds().all(|kind| kind == MissingKind::Failed);
-        [increase, if is_tolerated { 0.0 } else { increase }]
+        IncreaseFromMissing {
+            total: increase,
+            blocking: if is_tolerated { 0.0 } else { increase },
+        }
     }
 
     fn lacks_more_work(&self, side: &Samples, other: &Samples) -> bool {
@@ -210,12 +231,14 @@ pub(crate) enum InconclusiveReason {
     UnknownVariance,
 }
 
+/// How the runs differ in their kind of bound. Values that all have the same kind, such as "at least", are comparable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BoundMismatch {
     /// No run before the change is exact. A baseline that was never sampled is lower even if nothing has changed.
     InexactBaseline,
     /// The memory is exact in every run before the change, and a lower bound in every run after it.
     UnsampledCandidate,
+    /// Any other mix.
     SomeRuns,
 }
 
@@ -232,6 +255,16 @@ impl BoundMismatch {
             }
         })
     }
+}
+
+/// True if the error ratio of a run after the change is far above that of every run before it. Always false for other
+/// measures, whose samples have no trials.
+fn has_outage(before: &Samples, after: &Samples, tolerance: f64) -> bool {
+    let highest_ratio = before.values().into_iter().fold(0.0, f64::max);
+    after.0.iter().any(|run| {
+        run.trials >= Some(MIN_OUTAGE_TRIALS)
+            && run.value - highest_ratio > OUTAGE_ERROR_INCREASE.max(tolerance)
+    })
 }
 
 /// The change from one set of runs to another.
@@ -268,6 +301,7 @@ impl Effect {
     /// Returns `None` unless both sets have two runs.
     pub(crate) fn between(before: &Samples, after: &Samples, criteria: Criteria) -> Option<Self> {
         let mut effect = Self::of_all_runs(before, after, criteria)?;
+        // Returns the outliers if the change exceeds the tolerance without them.
         let hiding_outliers = |max_count, min_distance| {
             let [(old, old_outliers), (new, new_outliers)] = [before, after]
                 .map(|runs| runs.split_outliers(criteria.measure.sign(), max_count, min_distance));
@@ -276,15 +310,13 @@ impl Effect {
                 .then_some(outliers)
         };
         if !effect.exceeds_tolerance() {
-            effect.is_hidden_by_outlier = hiding_outliers(1, 0.0).is_some();
+            let (single_run, any_distance) = (1, 0.0);
+            effect.is_hidden_by_outlier = hiding_outliers(single_run, any_distance).is_some();
             let min_distance = criteria.measure.scaled_margin(MIN_OUTLIER_CHANGE);
-            effect.outliers = hiding_outliers(usize::MAX, min_distance).unwrap_or_default();
+            let any_count = usize::MAX;
+            effect.outliers = hiding_outliers(any_count, min_distance).unwrap_or_default();
         }
-        let highest_ratio = before.values().into_iter().fold(0.0, f64::max);
-        effect.has_outage = after.0.iter().any(|run| {
-            run.trials >= Some(MIN_OUTAGE_TRIALS)
-                && run.value - highest_ratio > OUTAGE_ERROR_INCREASE.max(criteria.tolerance)
-        });
+        effect.has_outage = has_outage(before, after, criteria.tolerance);
         Some(effect)
     }
 
@@ -318,22 +350,26 @@ impl Effect {
         let criteria = criteria.for_samples(before, after);
         let difference = after.mean() - before.mean();
         let mismatch = BoundMismatch::detect(before, after, criteria.measure);
-        let [below, above] = [0, 1].map(|end| {
-            let is_open = after.open_ends()[end] || before.open_ends()[1 - end];
-            match is_open && mismatch.is_some() {
-                true => f64::INFINITY,
-                false => 0.0,
-            }
-        });
-        let [before_missing, before_blocking] = criteria.max_increase_from_missing(before, after);
-        let [after_missing, after_blocking] = criteria.max_increase_from_missing(after, before);
+        let [before_may_be_lower, before_may_be_higher] = before.open_ends();
+        let [after_may_be_lower, after_may_be_higher] = after.open_ends();
+        // Bounds of different kinds are not comparable, so they leave that end of the range open.
+        let widening = |is_open: bool| match is_open && mismatch.is_some() {
+            true => f64::INFINITY,
+            false => 0.0,
+        };
+        let below = widening(after_may_be_lower || before_may_be_higher);
+        let above = widening(after_may_be_higher || before_may_be_lower);
+        let before_missing = criteria.max_increase_from_missing(before, after);
+        let after_missing = criteria.max_increase_from_missing(after, before);
         let shift = after.increase_per_finished_object() - before.increase_per_finished_object();
         // Lag that both sides have alike is like noise: it hides no more in one side than it adds to the other.
         let [shared_below, shared_above] = before.shared_lag_bounds(after);
-        let range = |bounds: fn(&Samples) -> [f64; 2], below: f64, above: f64| {
-            let [before, after] = [before, after].map(bounds);
-            let low = difference - after[0] - before[1] - below + shift.min(0.0);
-            [low, difference + after[1] + above + before[0]]
+        // The difference is lowest if the true values are low after the change and high before it, and vice versa.
+        let range = |bounds: fn(&Samples) -> [f64; 2], extra_below: f64, extra_above: f64| {
+            let [before_below, before_above] = bounds(before);
+            let [after_below, after_above] = bounds(after);
+            let low = difference - after_below - before_above - extra_below + shift.min(0.0);
+            [low, difference + after_above + extra_above + before_below]
         };
         let mut values = before.0.iter().chain(&after.0).map(|run| run.value);
         let first = values.next();
@@ -344,22 +380,22 @@ impl Effect {
             is_noiseless: has_no_errors || values.all(|value| Some(value) == first),
             range: range(
                 Samples::error_bounds,
-                below + before_missing,
-                above + after_missing + shift.max(0.0),
+                below + before_missing.total,
+                above + after_missing.total + shift.max(0.0),
             ),
             // Finishing more objects must not block a gate.
             blocking_range: range(
                 Samples::blocking_error_bounds,
-                before_blocking - shared_above,
-                after_blocking + shift.min(0.0) - shared_below,
+                before_missing.blocking - shared_above,
+                after_missing.blocking + shift.min(0.0) - shared_below,
             ),
             untolerated_range: range(
                 Samples::error_bounds,
-                below + before_blocking,
-                above + after_blocking,
+                below + before_missing.blocking,
+                above + after_missing.blocking,
             ),
             incomplete_shift: shift,
-            has_missing_samples: before_missing + after_missing + shift.abs() > 0.0,
+            has_missing_samples: before_missing.total + after_missing.total + shift.abs() > 0.0,
             outliers: Vec::new(),
             is_hidden_by_outlier: false,
             has_outage: false,
@@ -428,6 +464,7 @@ impl Effect {
         self.criteria.min_effect > self.difference.abs().max(self.criteria.equivalence_margin)
     }
 
+    /// `None` if the change is a regression, shows no sign of one, or has a [`BoundMismatch::InexactBaseline`].
     pub(crate) fn inconclusive_reason(&self) -> Option<InconclusiveReason> {
         let Criteria {
             alpha,
@@ -460,7 +497,8 @@ impl Effect {
         let [_, worst] = self.criteria.severity(self.untolerated_range);
         self.criteria.pass_margin.is_some_and(|margin| {
             let headroom = margin - worst;
-            let is_ruled_out = self.is_noiseless && headroom >= -f64::EPSILON.sqrt()
+            let rounding_error = f64::EPSILON.sqrt();
+            let is_ruled_out = self.is_noiseless && headroom >= -rounding_error
                 || (self.error).is_significant(headroom, self.criteria.pass_alpha);
             !is_ruled_out
         })
@@ -476,6 +514,7 @@ impl Effect {
         let [_, worst] = criteria.severity(self.untolerated_range);
         let error = (self.error).projected(self.runs.max(2), self.runs.max(MAX_REPETITIONS));
         let margin = error.margin(criteria.pass_alpha);
+        // The worse end of the interval if the measured regression were only noise, and the forecast too pessimistic.
         let at_best = worst - measured.max(0.0) + margin / FORECAST_ERROR;
         let projected = Self {
             error,

@@ -78,10 +78,11 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     included.sort_by_key(|run| run.start_unix_us);
     let mut series = collect_series(&included, tolerances);
     let (mut trends, is_masked) = trends(&series, included.len(), tolerances);
+    // If send lag may have hidden a regression, repeat the detection without the lagged runs.
     if is_masked && !trends.iter().any(Trend::is_regression) {
         included.retain(|run| !run_selection::has_lag_bias(run));
         series = collect_series(&included, tolerances);
-        trends = self::trends(&series, included.len(), tolerances).0;
+        (trends, _) = self::trends(&series, included.len(), tolerances);
     }
     trends.sort_by_key(|trend| {
         let last = trend.changes.last().map(|change| change.run);
@@ -105,7 +106,8 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     findings.extend(unused_tolerance_findings(tolerances, &measures, &[]));
     let mut warnings = RunWarnings::default();
     for run in &included {
-        warnings.add("", run);
+        let no_variant = "";
+        warnings.add(no_variant, run);
     }
     findings.extend(warnings.into_findings());
     let mut history = History {

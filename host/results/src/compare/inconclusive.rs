@@ -1,4 +1,8 @@
-//! Handles comparisons whose runs cannot rule out a regression.
+//! Decides when a comparison without a significant regression is inconclusive, and explains why.
+//!
+//! - [`Evidence::check_signs`] always applies: results are missing, or a row shows an *unconfirmed* regression.
+//! - [`Evidence::require_proof`] is stricter, and applies on request: an obstacle prevents any proof, or a row is
+//!   *unresolved*, because its confidence interval still includes a regression.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -244,6 +248,7 @@ impl MissingResults {
     ) -> Option<Self> {
         let excess = |count: fn(&[Report]) -> usize| {
             let [old, new] = [before, after].map(count);
+            // Compares the shares `new / after.len()` and `old / before.len()` without dividing.
             (new * before.len() > old * after.len()).then_some(new)
         };
         if let Some(runs) = excess(|runs| without_success(runs).len()) {
@@ -290,7 +295,9 @@ impl MissingResults {
                 .filter(|run| has_failed_with_incomplete_work(run))
                 .count()
         });
-        let allowance = usize::from(old > 0 && new == 1 || after.len() >= MIN_RUNS_FOR_ONE_FAILURE);
+        let may_be_random = old > 0 && new == 1 || after.len() >= MIN_RUNS_FOR_ONE_FAILURE;
+        // One failure is excused if it may be random. The remaining share is compared with that of the baseline.
+        let allowance = usize::from(may_be_random);
         (new.saturating_sub(allowance) * before.len() > old * after.len())
             .then_some(Self::IncompleteWork(new))
     }
@@ -302,6 +309,7 @@ impl MissingResults {
         baseline_len: impl Fn(usize) -> usize,
     ) -> Option<Self> {
         let newest = runs.last()?;
+        // The indices of the runs that have each metric, keyed by its title and by whether it is expected.
         let mut metrics: BTreeMap<(String, bool), Vec<usize>> = BTreeMap::new();
         for (run, report) in runs.iter().enumerate() {
             for metric in required_metrics(report, newest, tolerances) {
@@ -321,7 +329,8 @@ impl MissingResults {
                 } else {
                     after == 0 && is_quorum(before, baseline)
                 };
-                (is_lost && runs.len() - baseline - after > 1).then(|| format!("`{title}`"))
+                let is_lacking_repeatedly = || runs.len() - baseline - after > 1;
+                (is_lost && is_lacking_repeatedly()).then(|| format!("`{title}`"))
             });
         list_if_any(lost).map(Self::Metrics)
     }

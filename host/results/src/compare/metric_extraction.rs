@@ -1,4 +1,7 @@
 //! Extracts the metrics to compare from a report.
+//!
+//! *Primary* metrics describe a whole load or distribution. *Explanatory* metrics are shown, but never decide the result.
+//! A *search* is a capacity search, whose loads are its steps. A *bulk* is a benchmark's operation on many objects.
 
 pub(crate) mod benchmark_results;
 mod explanatory_rows;
@@ -42,6 +45,10 @@ use crate::{
 const CAPACITY_SCOPE: &str = "overall";
 /// The test's substitute for 0 whole seconds, which has no logarithm.
 const HALF_A_SECOND: f64 = 0.5;
+
+/// Values of [`Observation::is_primary`].
+const PRIMARY: bool = true;
+const SECONDARY: bool = false;
 
 /// Decides whether a metric affects the result of a comparison.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -139,35 +146,8 @@ pub(super) fn observations(report: &Report, tolerances: &[Tolerance]) -> Vec<Obs
             .observations
             .retain(|observation| observation.measure == Measure::ErrorRatio);
     }
-    // The results by user repeat the requests of the loads, and further metrics would widen all confidence intervals.
-    let workflows = Workflow::from_metrics(&report.metrics);
     let descriptors = Descriptors::from_report(report);
-    let distributions = report.distributions.iter();
-    for distribution in distributions.filter(|distribution| !is_user_result(&distribution.name)) {
-        let labels = format_labels(&distribution.labels);
-        let name = format!("{}{labels}", distribution.name);
-        let population = Population::from_distribution(distribution, report);
-        let first = collector.observations.len();
-        let generator = generator_of(distribution, report);
-        collector.add_quantiles(&name, &population, percentiles, generator, true);
-        collector.mark_explanatory(first, |_| {
-            is_partial_latency(distribution, &descriptors, report)
-        });
-        let workflow = workflows.iter().find(|workflow| {
-            distribution.name == metric::WORKFLOW
-                && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
-        });
-        let (failed, total) = match workflow {
-            // An iteration that timed out has a latency, but it failed.
-            Some(workflow) => (workflow.failed(), workflow.finished()),
-            None => (
-                count_incomplete(distribution, report),
-                distribution.times.count + distribution.missing,
-            ),
-        };
-        collector.add_error_ratio(&name, failed, total, true);
-        collector.mark_explanatory(first, |_| is_threshold_copy(distribution));
-    }
+    collector.add_distributions(percentiles, &descriptors, report);
     let first = collector.observations.len();
     collector.add_bulks(percentiles, report);
     let first_scraped = collector.observations.len();
@@ -290,6 +270,7 @@ impl Collector {
         if !is_usable || self.observations.iter().any(is_duplicate) {
             return None;
         }
+        // In a search, the capacity is the first observation, and the later primary observations are steps.
         let is_step = self
             .observations
             .first()
@@ -310,7 +291,7 @@ impl Collector {
     fn add_capacity(&mut self, report: &Report) -> Option<()> {
         let capacity = Capacity::from_report(report)?;
         let name = RowKind::CAPACITY.in_scope(CAPACITY_SCOPE);
-        let observation = self.add(&name, capacity.measure, capacity.estimate.value, true)?;
+        let observation = self.add(&name, capacity.measure, capacity.estimate.value, PRIMARY)?;
         observation.estimate = capacity.estimate;
         observation.set_unit(capacity.unit);
         Some(())
@@ -360,23 +341,24 @@ impl Collector {
             GeneratorEffect::in_phases(report, &[phase]).filter(|_| !has_only_jitter(report));
         let Series { failed, sent, .. } = phase.overall;
         let population = Population::from_load(phase, report);
-        self.add_quantiles(name, &population, percentiles, generator, true);
-        self.add_error_ratio(name, failed, sent, true);
+        self.add_quantiles(name, &population, percentiles, generator, PRIMARY);
+        self.add_error_ratio(name, failed, sent, PRIMARY);
         // An expected rejection is a fast success, so a server that rejects more requests would look like an improvement.
         let rejected = expected_statuses(&phase.overall)
             .map(|(status, count)| if status >= 400 { count } else { 0 })
             .reduce(u64::saturating_add);
         if let Some(rejected) = rejected {
             let name = RowKind::EXPECTED_REJECTIONS.in_scope(name);
-            self.add_error_ratio(&name, rejected.min(sent), sent, true);
+            self.add_error_ratio(&name, rejected.min(sent), sent, PRIMARY);
         }
         // Retries within workflows raise the rate of requests, which is no improvement.
         let (rate_name, rate) = match phase.metric(metric::ITERATION_RATE) {
             Some(rate) => (RowKind::ITERATION_RATE.in_scope(name), rate),
             None => (name.to_owned(), Rates::from_phases(&[phase]).throughput),
         };
-        if phase.setting("rate") == Some("0")
-            && let Some(observation) = self.add(&rate_name, Measure::Rate, rate, true)
+        let is_closed_loop = phase.setting("rate") == Some("0");
+        if is_closed_loop
+            && let Some(observation) = self.add(&rate_name, Measure::Rate, rate, PRIMARY)
             && let Some(generator) = generator
         {
             observation.estimate = generator.bound_rate(Estimate::exact(rate));
@@ -387,9 +369,46 @@ impl Collector {
                 let labels = format_labels(&series.labels);
                 let name = format!("{name}: {}{labels}", series.name);
                 let population = Population::from_series(series, &series.response_time, report);
-                self.add_quantiles(&name, &population, percentiles, generator, false);
+                self.add_quantiles(&name, &population, percentiles, generator, SECONDARY);
                 self.add_response_size(&name, series);
             }
+        }
+    }
+
+    fn add_distributions(
+        &mut self,
+        percentiles: &[(Measure, f64)],
+        descriptors: &Descriptors,
+        report: &Report,
+    ) {
+        let workflows = Workflow::from_metrics(&report.metrics);
+        let distributions = report.distributions.iter();
+        // The results by user repeat the requests of the loads, and further metrics would widen all confidence intervals.
+        for distribution in distributions.filter(|distribution| !is_user_result(&distribution.name))
+        {
+            let labels = format_labels(&distribution.labels);
+            let name = format!("{}{labels}", distribution.name);
+            let population = Population::from_distribution(distribution, report);
+            let first = self.observations.len();
+            let generator = generator_of(distribution, report);
+            self.add_quantiles(&name, &population, percentiles, generator, PRIMARY);
+            self.mark_explanatory(first, |_| {
+                is_partial_latency(distribution, descriptors, report)
+            });
+            let workflow = workflows.iter().find(|workflow| {
+                distribution.name == metric::WORKFLOW
+                    && distribution.label(workflow::NAME_LABEL) == Some(&workflow.name)
+            });
+            let (failed, total) = match workflow {
+                // An iteration that timed out has a latency, but it failed.
+                Some(workflow) => (workflow.failed(), workflow.finished()),
+                None => (
+                    count_incomplete(distribution, report),
+                    distribution.times.count + distribution.missing,
+                ),
+            };
+            self.add_error_ratio(&name, failed, total, PRIMARY);
+            self.mark_explanatory(first, |_| is_threshold_copy(distribution));
         }
     }
 
@@ -405,6 +424,7 @@ impl Collector {
             sums.sort_by(|a, b| a.name.cmp(&b.name));
             sums
         };
+        // The latencies of bulks are primary only if the run has no other latency.
         let is_only_latency = !self
             .observations
             .iter()
@@ -421,13 +441,13 @@ impl Collector {
             );
         }
         for bulk in totals(report.phases.iter().collect()) {
-            self.add_error_ratio(&bulk.name, bulk.failed, bulk.sent, false);
+            self.add_error_ratio(&bulk.name, bulk.failed, bulk.sent, SECONDARY);
         }
     }
 
     fn add_response_size(&mut self, name: &str, series: &Series) {
         let bytes = series.received_bytes as f64 / series.succeeded as f64;
-        if let Some(size) = self.add(&format!("{name} response"), Measure::Size, bytes, false) {
+        if let Some(size) = self.add(&format!("{name} response"), Measure::Size, bytes, SECONDARY) {
             // The bytes include the error responses.
             let error_ratio = series.failed as f64 / series.sent as f64;
             size.bound = (error_ratio > MATERIAL_ERROR_INCREASE).then_some(Bound::AtMost);

@@ -15,6 +15,12 @@ use super::{
 };
 use crate::estimate::Uncertainty;
 
+#[derive(Clone, Copy)]
+enum Side {
+    Before,
+    After,
+}
+
 /// The observations of one metric in all runs.
 #[derive(Clone, Default)]
 pub(super) struct MetricSamples {
@@ -48,14 +54,14 @@ impl MetricSamples {
         }
     }
 
-    /// Whole seconds would widen the bounds of the mean of all other latencies.
+    /// Excludes latencies in whole seconds, because their wide bounds would also widen those of the mean.
     pub(super) fn is_in_overall_latency(&self) -> bool {
         self.is_primary
             && matches!(self.measure, Measure::P50 | Measure::P99)
             && !self.has_whole_seconds
     }
 
-    fn add(&mut self, side: usize, run: usize, observation: &Observation, report: &Report) {
+    fn add(&mut self, side: Side, run: usize, observation: &Observation, report: &Report) {
         let reasons = &observation.estimate.reasons;
         self.has_whole_seconds |= reasons.contains(&Uncertainty::TimestampResolution);
         let cause = reasons.iter().find_map(|reason| match reason {
@@ -70,8 +76,8 @@ impl MetricSamples {
         self.cause = self.cause.or(cause);
         self.bound = Bound::combine(self.bound, observation.bound);
         let samples = match side {
-            0 => &mut self.before,
-            _ => &mut self.after,
+            Side::Before => &mut self.before,
+            Side::After => &mut self.after,
         };
         samples.0.push(Sample {
             repetition: repetition(report),
@@ -160,7 +166,8 @@ impl MetricSamples {
         }
     }
 
-    /// Names the cause of the bounds, which only this metric knows.
+    /// The test blames send lag for all bounds except those of missing samples. Substitutes the actual cause, which only
+    /// this metric knows.
     fn explain_bounds(&self, verdict: Verdict) -> Verdict {
         // Like noise, the resolution is present in every run, so it is no sign of a regression.
         if self.has_whole_seconds && verdict.cause() == Some(Cause::SendLag) {
@@ -186,6 +193,8 @@ impl MetricSamples {
 
 /// The overall latency: the geometric mean of the primary latency metrics of each run. A few runs that lack one of these
 /// metrics are omitted. Otherwise, only the metrics that every run has are included.
+///
+/// `runs` is the number of runs before and after the change. A history has no runs after the change.
 pub(super) fn overall_latency(
     metrics: &[MetricSamples],
     runs: (usize, usize),
@@ -240,7 +249,11 @@ pub(super) fn collect_samples(
 ) -> Vec<MetricSamples> {
     let mut metrics: Vec<MetricSamples> = Vec::new();
     for (run, report) in before.iter().chain(after).enumerate() {
-        let side = usize::from(run >= before.len());
+        let side = if run < before.len() {
+            Side::Before
+        } else {
+            Side::After
+        };
         for observation in observations(report, tolerances) {
             if observation.measure != Measure::ErrorRatio && skipped.contains(&run) {
                 continue;

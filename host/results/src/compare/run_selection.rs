@@ -47,6 +47,7 @@ pub(crate) fn has_ended_early(report: &Report) -> bool {
 
 /// True if a benchmark has failed, unless it has merely exceeded a threshold of its own file: the rows compare those values.
 pub(super) fn has_failed_with_incomplete_work(report: &Report) -> bool {
+    // `None`, for a run that is no benchmark, is ordered before `Passed`.
     if report.facts.benchmark_result() <= Some(CriterionStatus::Passed) {
         return false;
     }
@@ -54,6 +55,7 @@ pub(super) fn has_failed_with_incomplete_work(report: &Report) -> bool {
         .phases
         .iter()
         .any(|phase| phase.is_bulk() && phase.overall.failed > 0);
+    // A row without a stored threshold is one that the benchmark has evaluated itself.
     let has_failed_threshold = ThresholdRow::from_report(report)
         .iter()
         .any(|row| row.threshold.is_none() && row.status == ThresholdStatus::Failed);
@@ -82,6 +84,7 @@ pub(super) fn unfinished_finding(runs: &[&Report], skipped: &[usize]) -> Option<
     Some(Finding::warning(code::COMPARE_LEFT_OUT, message))
 }
 
+/// True if the metrics describe the server. A saturated load generator is acceptable if its effect on them is bounded.
 fn is_representative(report: &Report) -> bool {
     let has_errors = self_check_errors(report).next().is_some();
     let is_bounded =

@@ -1,4 +1,7 @@
 //! The values of one metric in a set of runs, with their bounds.
+//!
+//! Values are on the scale of the test, which is usually logarithmic, so a small difference is about a relative change.
+//! A *gate* is a comparison that can fail a CI job. A run is *lagged* if its load generator was late.
 
 use std::time::Duration;
 
@@ -22,6 +25,10 @@ const MIN_OUTLIER_DISTANCE: f64 = 3.0;
 const MAX_SHARED_LAG_FACTOR: f64 = 3.0;
 pub(crate) const LAG_REMEDY: &str =
     "free a CPU core for each load generator thread, or lower the rate";
+
+/// The indices of the two ends of error bounds.
+const BELOW: usize = 0;
+const ABOVE: usize = 1;
 
 /// The value of a metric in one run, on the scale of the test.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,8 +94,8 @@ impl Sample {
         Self {
             value: mean(|sample| sample.value),
             error_bounds: [
-                mean(|sample| sample.error_bounds[0]),
-                mean(|sample| sample.error_bounds[1]),
+                mean(|sample| sample.error_bounds[BELOW]),
+                mean(|sample| sample.error_bounds[ABOVE]),
             ],
             is_blocking: samples.iter().any(|sample| sample.is_blocking),
             is_lagged: samples.iter().any(|sample| sample.is_lagged),
@@ -133,6 +140,7 @@ pub(crate) fn is_saturated(report: &Report) -> bool {
     report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
 }
 
+/// True if the bounds are due only to the resolution of the measurement.
 fn is_resolution(estimate: &Estimate) -> bool {
     // The range must be closed on its worse side.
     estimate.reasons.iter().all(|reason| match reason {
@@ -202,14 +210,14 @@ impl Samples {
 
     /// How far the true mean may be below and above [`Self::mean`].
     pub(super) fn error_bounds(&self) -> [f64; 2] {
-        [0, 1].map(|side| self.mean_of(|sample| sample.error_bounds[side]))
+        [BELOW, ABOVE].map(|end| self.mean_of(|sample| sample.error_bounds[end]))
     }
 
     pub(super) fn blocking_error_bounds(&self) -> [f64; 2] {
-        [0, 1].map(|side| {
+        [BELOW, ABOVE].map(|end| {
             self.mean_of(|sample| {
                 if sample.is_blocking {
-                    sample.error_bounds[side]
+                    sample.error_bounds[end]
                 } else {
                     0.0
                 }
@@ -219,7 +227,7 @@ impl Samples {
 
     /// The part of [`Self::blocking_error_bounds`] that is due to send lag, and that `other` has too.
     pub(super) fn shared_lag_bounds(&self, other: &Self) -> [f64; 2] {
-        [0, 1].map(|end| {
+        [BELOW, ABOVE].map(|end| {
             let lag = |sample: &Sample| match sample.error_bounds[end] {
                 bound if sample.is_blocking && sample.is_lagged && bound.is_finite() => bound,
                 _ => 0.0,
@@ -286,7 +294,7 @@ impl Samples {
     }
 
     /// Separates the worst runs if they lie far from the majority, by more than `min_distance`. `sign` is positive if
-    /// higher values are worse.
+    /// higher values are worse. Returns the remaining samples, and the run indices of at most `max_count` outliers.
     pub(super) fn split_outliers(
         &self,
         sign: f64,
@@ -295,6 +303,7 @@ impl Samples {
     ) -> (Self, Vec<usize>) {
         let mut runs = self.0.clone();
         runs.sort_by(|a, b| (sign * a.value).total_cmp(&(sign * b.value)));
+        // The runs are now sorted from best to worst, and the outliers start after the first large gap.
         let is_outlier = |index: &usize| {
             let [best, previous, value] = [0, index - 1, *index].map(|run| sign * runs[run].value);
             value - previous > min_distance.max(MIN_OUTLIER_DISTANCE * (previous - best))
@@ -309,28 +318,37 @@ impl Samples {
     }
 
     /// Leaves out the runs that send lag may have distorted by more than `tolerance`, if enough other runs remain.
-    /// A stall of the load generator does not describe the server, but its variance would hide a regression. A run stays
-    /// if the lag cannot explain its distance from the other runs. It counts as exact if it agrees with one of them.
+    /// A stall of the load generator does not describe the server, but its variance would hide a regression.
+    ///
+    /// A distorted run is compared with the undistorted runs:
+    ///
+    /// - If it agrees with one of them, it stays, and counts as exact.
+    /// - If the lag can explain its distance from one of them, it is left out.
+    /// - Otherwise it stays, with its bounds.
     pub(crate) fn without_lagged(&self, tolerance: f64) -> Self {
         let is_distorted = |sample: &Sample| {
-            sample.is_lagged && sample.error_bounds[0] + sample.error_bounds[1] > tolerance
+            sample.is_lagged && sample.error_bounds[BELOW] + sample.error_bounds[ABOVE] > tolerance
         };
-        let is_near = |lagged: &Sample, other: &Sample| {
+        let lag_explains_distance = |lagged: &Sample, other: &Sample| {
             let ([below, above], distance) = (lagged.error_bounds, lagged.value - other.value);
             let margin = tolerance + MIN_OUTLIER_CHANGE.ln_1p();
             (-above - margin..=below + margin).contains(&distance)
         };
-        let others = Vec::from_iter(self.0.iter().filter(|other| !is_distorted(other)));
+        let undistorted = Vec::from_iter(self.0.iter().filter(|other| !is_distorted(other)));
         let mut usable = self.0.clone();
         for sample in usable.iter_mut().filter(|sample| is_distorted(sample)) {
             let agrees = |other: &&Sample| (sample.value - other.value).abs() <= NEGLIGIBLE_WIDTH;
-            if sample.error_bounds[1].is_finite() && others.iter().any(agrees) {
-                (sample.error_bounds, sample.is_blocking, sample.is_lagged) =
-                    ([0.0; 2], false, false);
+            if sample.error_bounds[ABOVE].is_finite() && undistorted.iter().any(agrees) {
+                sample.error_bounds = [0.0; 2];
+                sample.is_blocking = false;
+                sample.is_lagged = false;
             }
         }
         usable.retain(|sample| {
-            !is_distorted(sample) || !others.iter().any(|other| is_near(sample, other))
+            !is_distorted(sample)
+                || !undistorted
+                    .iter()
+                    .any(|other| lag_explains_distance(sample, other))
         });
         match is_quorum(usable.len(), self.len()) {
             true => Self(usable),

@@ -54,6 +54,7 @@ impl Tolerance {
     /// Returns a warning for a percentage that looks like a ratio, such as `0.05`.
     #[must_use]
     pub fn ratio_warning(&self) -> Option<String> {
+        // Rounds to ten decimal places, which removes floating-point noise.
         let percent = |fraction: f64| (fraction * 1e12).round() / 1e10;
         let (written, meant) = (percent(self.fraction), percent(self.fraction * 100.0));
         (self.is_bare_number && written > 0.0 && written < 1.0).then(|| {
@@ -112,15 +113,16 @@ pub(crate) fn pass_margin(
     is_main: bool,
 ) -> Option<f64> {
     let is_named = is_named(tolerances, measure);
+    // Percentiles and error ratios also have secondary rows, such as those of request types, which stay secondary.
     let has_main_rows = measure.quantile().is_some() || measure == Measure::ErrorRatio;
-    let fraction =
-        tolerance(tolerances, measure).filter(|_| is_main || is_named && !has_main_rows)?;
-    Some(
-        match !is_named && measure.quantile() >= Some(MIN_TAIL_QUANTILE) {
-            true => fraction.max(TAIL_MARGIN),
-            false => fraction,
-        },
-    )
+    let needs_margin = is_main || is_named && !has_main_rows;
+    let fraction = tolerance(tolerances, measure).filter(|_| needs_margin)?;
+    let is_tail = measure.quantile() >= Some(MIN_TAIL_QUANTILE);
+    Some(if is_tail && !is_named {
+        fraction.max(TAIL_MARGIN)
+    } else {
+        fraction
+    })
 }
 
 fn is_named(tolerances: &[Tolerance], measure: Measure) -> bool {

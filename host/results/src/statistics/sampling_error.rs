@@ -13,6 +13,9 @@ const NORMAL_DF: usize = 1000;
 /// The 95th percentile of the standard normal distribution.
 const Z_95: f64 = 1.645;
 
+/// The `factor` of [`welch_satterthwaite`] for a plain difference of two means.
+const UNSCALED: f64 = 1.0;
+
 /// A standard error, and the degrees of freedom of its t distribution.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct StdError {
@@ -40,7 +43,7 @@ impl SamplingError {
     /// Welch's t-test. If the values form enough pairs, also the paired t-test, which is unaffected by drift.
     /// Returns `None` unless both sets have two values.
     pub(crate) fn of_means(a: &[f64], b: &[f64], is_paired: bool) -> Option<Self> {
-        let (value, df) = welch_satterthwaite(a, b, 1.0)?;
+        let (value, df) = welch_satterthwaite(a, b, UNSCALED)?;
         // A small set whose runs happen to agree would borrow the degrees of freedom of a large set. For sets of the
         // same size, both standard errors are equal.
         let value = value.max(pooled(a, b).value);
@@ -55,7 +58,7 @@ impl SamplingError {
     /// The score test for two proportions, with the variance between the runs if that is larger. If the runs differ by
     /// more than their counts explain (overdispersion), they are the only evidence, and Welch's test applies.
     pub(crate) fn of_ratios(before: &Ratios, after: &Ratios) -> Option<Self> {
-        let (_, welch_df) = welch_satterthwaite(&before.values, &after.values, 1.0)?;
+        let (_, welch_df) = welch_satterthwaite(&before.values, &after.values, UNSCALED)?;
         let binomial = StdError {
             value: binomial_std_error(before, after),
             df: NORMAL_DF,
@@ -82,7 +85,7 @@ impl SamplingError {
     /// Student's t-test, for a set that is too small for a variance of its own. Its standard error is never below that
     /// of Welch's test, or below `min_std_error`. One set must have two values.
     pub(crate) fn with_shared_variance(a: &[f64], b: &[f64], min_std_error: f64) -> Self {
-        let welch = welch_satterthwaite(a, b, 1.0).map_or(0.0, |(value, _)| value);
+        let welch = welch_satterthwaite(a, b, UNSCALED).map_or(0.0, |(value, _)| value);
         let mut test = pooled(a, b);
         test.value = test.value.max(welch).max(min_std_error);
         Self {
@@ -134,6 +137,7 @@ impl SamplingError {
             .any(|test| test.rejects(difference, alpha))
     }
 
+    /// True if one of the optimistic tests finds the difference significant.
     pub(crate) fn may_be_significant(&self, difference: f64, alpha: f64) -> bool {
         let mut tests = self.optimistic_tests.iter();
         tests.any(|test| test.rejects(difference, alpha))

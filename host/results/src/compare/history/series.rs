@@ -1,5 +1,8 @@
 //! Finds the change points in the series of one metric.
 //!
+//! A change point, or split, divides the values into segments. Values are on the scale of the test, which is usually
+//! logarithmic. Not every run has the metric, so an index into the values differs from the index of a run.
+//!
 //! Student's t-test checks each candidate. A regression that Welch's test does not confirm at 1% is inconclusive, because the
 //! recent runs may merely be noisier. Three further rules cover what a test of steps would miss:
 //!
@@ -189,10 +192,12 @@ impl MetricSeries {
             trend.last.verdict,
             Verdict::Inconclusive(_) | Verdict::Widened(_) | Verdict::Masked(Cause::NewestRun)
         );
+        // An inconclusive result may be due to a steady drift.
         let (trend, is_masked) = match tested.drift_as_step(alpha).filter(|_| is_noisy) {
             Some(stepped) => detect(&stepped)?,
             None => (trend, is_masked),
         };
+        // Try each number of worse runs at the end. A step compares all of them, and a drift only the last three or two.
         let steps = WORSE_RUNS.map(|runs| (runs, runs));
         let drifts = WORSE_RUNS.flat_map(|runs| [(runs, MIN_WORSE_RUNS), (runs, MIN_SEGMENT_LEN)]);
         let mut levelled = steps
@@ -203,6 +208,7 @@ impl MetricSeries {
         else {
             return Some((trend, is_masked));
         };
+        // The levelled runs have the best of their values, so the true regression may be larger.
         let bound = if self.metric.measure.sign() > 0.0 {
             Bound::AtLeast
         } else {
@@ -232,6 +238,8 @@ impl MetricSeries {
     /// Runs that keep getting worse look like variance, which would hide their regression. If the last `runs` are all
     /// worse than those before them, gives the last `compared` the best of their values. Omits the others: the start of a
     /// drift belongs to neither side of the change.
+    ///
+    /// With `runs` = 4 and `compared` = 2, the latencies `… 10 10 12 14 17 20` become `… 10 10 17 17`.
     fn with_levelled_end(&self, runs: usize, compared: usize) -> Option<Self> {
         let count = self.values.len();
         let start = count.checked_sub(runs)?;
@@ -294,7 +302,7 @@ impl MetricSeries {
         Some(stepped)
     }
 
-    /// Completes the trend that shows `values`.
+    /// Returns the trend, and whether send lag may have masked a change. The trend displays `values`, which are not tested.
     fn detect_changes(
         &self,
         values: Vec<Option<f64>>,
@@ -305,13 +313,14 @@ impl MetricSeries {
         let tolerance = tolerance(tolerances, self.metric.measure);
         let count = self.values.len();
         let (mut splits, is_masked) = self.significant_splits(alpha, tolerance);
-        let row = |before: Samples, after: Samples| {
+        let compare = |before: Samples, after: Samples| {
             let metric = self.with_samples(before, after);
             metric.row(Sampling::AdjacentSegments, alpha, tolerances)
         };
         let recent_start = self.recent_start();
         let split_row =
-            |start, split, end| row(self.segment(start, split), self.segment(split, end));
+            |start, split, end| compare(self.segment(start, split), self.segment(split, end));
+        // Without a change point, compare the most recent runs with the earlier runs.
         let recent_row = splits.is_empty().then(|| split_row(0, recent_start, count));
         let is_change = |row: &Row| {
             matches!(
@@ -333,17 +342,16 @@ impl MetricSeries {
                 row: split_row(bounds[0], bounds[1], bounds[2]),
             })
             .collect();
-        // After a partial recovery, the metric is still worse than before the regression.
+        // A partial recovery must not hide a regression. Find the latest regression whose baseline is still better than
+        // the last segment, and drop the changes after it.
         let last_segment_start = splits.last().copied().unwrap_or(0);
         let is_worse = |row: &Row| row.is_regression() || row.prevents_pass();
         let unrecovered = (0..changes.len()).rev().find_map(|index| {
             let change = changes.get(index).filter(|change| is_worse(&change.row))?;
             let before = self.segment(*bounds.get(index)?, *bounds.get(index + 1)?);
-            let (run, mut row) = (
-                change.run,
-                row(before, self.segment(last_segment_start, count)),
-            );
-            // After a regression, the runs have to show the recovery.
+            let run = change.run;
+            let mut row = compare(before, self.segment(last_segment_start, count));
+            // After a regression, the runs have to show the recovery, so an inconclusive result must not pass.
             let [before, after] = [row.before, row.after].map(|value| row.measure.scaled(value));
             if matches!(row.verdict, Verdict::Inconclusive(_))
                 && self.is_materially_worse(before, after, tolerance)
@@ -358,24 +366,18 @@ impl MetricSeries {
             changes.push(change);
         }
         if let Some(run) = missing_since {
-            let row = row(self.segment(last_segment_start, count), Samples::default());
+            let row = compare(self.segment(last_segment_start, count), Samples::default());
             changes.push(Change { run, row });
         }
         let mut last = changes
             .last()
             .map(|change| change.row.clone())
             .or(recent_row)?;
-        // A single run is no change, but a mean with the earlier runs would describe none of them.
+        // A single run cannot be a change point. If the newest run alone is much worse, the result is inconclusive.
         let mut newest = split_row(last_segment_start, count - 1, count);
-        let (run, measure) = (self.values.last()?.run, self.metric.measure);
-        let difference = measure.scaled(newest.after) - measure.scaled(newest.before);
-        let is_far =
-            tolerance.is_some() || difference.abs() > measure.scaled_margin(MIN_OUTLIER_CHANGE);
-        // The test of counts cannot tell one outage from the variation between runs.
-        let has_more_errors = measure == Measure::ErrorRatio
-            && difference > tolerance.unwrap_or(0.0).max(MIN_OUTLIER_CHANGE);
-        let is_newest_worse = is_far && (newest.is_regression() || has_more_errors);
-        if is_newest_worse && !is_worse(&last) && run + 1 == values.len() {
+        let run = self.values.last()?.run;
+        let is_newest_run = run + 1 == values.len();
+        if is_much_worse(&newest, tolerance) && !is_worse(&last) && is_newest_run {
             newest.verdict = Verdict::Masked(Cause::NewestRun);
             last = newest.clone();
             changes.push(Change { run, row: newest });
@@ -439,6 +441,19 @@ impl MetricSeries {
     }
 }
 
+/// True if the single run after the change in `row` is too far from the earlier runs to ignore.
+fn is_much_worse(row: &Row, tolerance: Option<f64>) -> bool {
+    let measure = row.measure;
+    let difference = measure.scaled(row.after) - measure.scaled(row.before);
+    let is_far =
+        tolerance.is_some() || difference.abs() > measure.scaled_margin(MIN_OUTLIER_CHANGE);
+    // The test of counts cannot tell one outage from the variation between runs.
+    let has_more_errors = measure == Measure::ErrorRatio
+        && difference > tolerance.unwrap_or(0.0).max(MIN_OUTLIER_CHANGE);
+    is_far && (row.is_regression() || has_more_errors)
+}
+
+/// Returns `[0, splits…, end]`. Three consecutive bounds are the start, the split and the end of two adjacent segments.
 fn segment_bounds(splits: &[usize], end: usize) -> Vec<usize> {
     [&[0], splits, &[end]].concat()
 }

@@ -6,7 +6,7 @@
 
 use kperf_report::{Metric, Report};
 
-use super::{Collector, Observation, Role, percentiles};
+use super::{Collector, Observation, Role, SECONDARY, percentiles};
 use crate::{
     compare::Measure,
     descriptor::{Aggregation, Descriptors, MetricDescriptor, is_search},
@@ -62,7 +62,7 @@ impl Collector {
                 && let Some(all) = totals().find(|metric| metric.name == *name)
             {
                 let all = all.value as u64;
-                self.add_error_ratio(row, all.min(failed.value as u64), all, false);
+                self.add_error_ratio(row, all.min(failed.value as u64), all, SECONDARY);
             }
         }
     }
@@ -77,8 +77,9 @@ impl Collector {
         let mut results = Vec::from_iter(
             results.filter(|result| result.label("phase").or(result.label("part")).is_none()),
         );
-        // The first value of a row counts. A row for each series would widen all other intervals, and a low percentile of
-        // a throughput falls if the same work is done in bursts.
+        // Values with the same row name yield one row, which keeps the first value: after this sort, the highest. A row for
+        // each value would widen all other intervals, and a low percentile of a throughput falls if the same work is done
+        // in bursts.
         results.sort_by(|a, b| a.name.cmp(&b.name).then(b.value.total_cmp(&a.value)));
         let groups = results.chunk_by(|a, b| a.name == b.name);
         let groups = groups.filter(|group| is_benchmark_metric(group[0]));
@@ -95,7 +96,8 @@ impl Collector {
             if let Some(observation) = observation {
                 observation.set_bounds(Measurement::from_metric(result, report));
                 observation.role = Role::BenchmarkResult;
-                // A load that does not recover has no recovery time, and a throughput of 0 has no row.
+                // The absence of a result is a regression: a load that does not recover has no recovery time, and a
+                // throughput of 0 has no row.
                 observation.is_expected = true;
             }
         }
@@ -114,7 +116,7 @@ impl Collector {
             .floor
             .or(default_floor)
             .filter(|floor| result.value < *floor);
-        let observation = self.add(name, measure, floor.unwrap_or(result.value), false)?;
+        let observation = self.add(name, measure, floor.unwrap_or(result.value), SECONDARY)?;
         observation.set_unit(&result.unit);
         observation.set_min_effect(descriptor.min_change, descriptor.min_factor);
         observation.details.substituted = floor.and(Some(result.value));
@@ -136,7 +138,7 @@ impl Collector {
             &format!("highest {}", result.name),
             measure,
             result.value,
-            false,
+            SECONDARY,
         )?;
         observation.set_min_effect(min_change, MIN_FACTOR);
         Some(observation)
@@ -144,6 +146,7 @@ impl Collector {
 }
 
 impl Observation {
+    /// Ignores changes below the absolute `min_change` or below the ratio `min_factor`, whichever is larger.
     fn set_min_effect(&mut self, min_change: f64, min_factor: f64) {
         self.details.min_effect = (1.0 + min_change / self.estimate.value)
             .max(min_factor)
@@ -163,7 +166,7 @@ fn row_name(template: &str, metric: &Metric) -> String {
 fn default_row_name(metric: &Metric, descriptor: &MetricDescriptor) -> String {
     let mut labels = metric.labels.clone();
     labels.remove(BOUND_LABEL);
-    // Another run has the extreme value in each merged report.
+    // The label names the runner with the extreme value, which differs between merged reports.
     if descriptor.merge != Aggregation::PerRun {
         labels.remove("runner");
     }

@@ -3,7 +3,7 @@
 use kperf_report::{Metric, Report};
 use run_result::comparison::{RowKind, apf_queue_row};
 
-use super::Collector;
+use super::{Collector, SECONDARY};
 use crate::{
     compare::{Measure, component_rows, own_traffic::OwnTraffic},
     names::{OTHERS, metric},
@@ -23,7 +23,7 @@ impl Collector {
                 &RowKind::SERVER_CPU.in_scope("server"),
                 Measure::Cpu,
                 cpu,
-                false,
+                SECONDARY,
             );
         }
         if let Some(cpu) = own_traffic.etcd_cpu_per_request() {
@@ -31,7 +31,7 @@ impl Collector {
                 &RowKind::ETCD_CPU.in_scope("server"),
                 Measure::EtcdCpu,
                 cpu,
-                false,
+                SECONDARY,
             );
         }
         let mut peaks =
@@ -41,7 +41,7 @@ impl Collector {
             &RowKind::SERVER_MEMORY.in_scope("server"),
             Measure::Memory,
             memory,
-            false,
+            SECONDARY,
         ) {
             observation.bound = peaks.find_map(|peak| Measurement::from_metric(peak, report).bound);
         }
@@ -68,9 +68,12 @@ impl Collector {
                         _ => format!("server: {labels}"),
                     };
                     let row = self.observations.len();
-                    if let Some(observation) = self.add(&name, Measure::Mean, metric.value, false) {
+                    if let Some(observation) =
+                        self.add(&name, Measure::Mean, metric.value, SECONDARY)
+                    {
                         observation.set_bounds(Measurement::from_server_metric(metric, report));
                     }
+                    // If only requests of an unknown type explain the latency, it may be that of background traffic.
                     self.mark_explanatory(row, |_| !known_traffic.includes(metric));
                 }
             }
@@ -84,7 +87,7 @@ impl Collector {
     ) {
         let rows = component_rows::from_report(report);
         for (name, measure, metric) in rows.filter(|(.., metric)| includes(metric)) {
-            if let Some(observation) = self.add(&name, measure, metric.value, false) {
+            if let Some(observation) = self.add(&name, measure, metric.value, SECONDARY) {
                 observation.set_unit(&metric.unit);
                 observation.set_bounds(Measurement::from_metric(metric, report));
             }
