@@ -1,4 +1,10 @@
 //! Tabulates runs: one row for each variant, and one column for each metric.
+//!
+//! A *factor* is a name that varies between runs, a *level* is one of its values, and a *variant* has one level of each
+//! factor. A row is compared with the row that differs from it only in having the baseline's level.
+//!
+//! A table with tolerances is a *gate*, which fails on a regression. Unless the user chooses the columns, they come from
+//! the reports, and a gate also tests all metrics of `compare`.
 
 mod columns;
 mod compared_columns;
@@ -64,6 +70,7 @@ pub struct TableBuilder {
     /// The number of leading columns that the user chose.
     chosen: usize,
     tolerances: Vec<Tolerance>,
+    /// Keyed by the levels of the variant.
     variants: BTreeMap<Vec<String>, Vec<Record>>,
     /// The trimmed reports of each variant. Empty unless the table is a gate with default columns.
     compared: BTreeMap<Vec<String>, Vec<Report>>,
@@ -111,7 +118,7 @@ impl TableBuilder {
 
     /// Adds a run. Its report, if there is one, determines its status.
     pub fn add(&mut self, levels: Vec<String>, mut run: Run, report: Option<&Report>) {
-        let readings = report.and_then(|report| self.measure(&mut run, report));
+        let readings = report.and_then(|report| self.evaluate_run(&mut run, report));
         if let Some(report) = report.filter(|_| readings.is_some()) {
             self.round_trips.add(&levels, report);
             self.machine_limit = self
@@ -121,7 +128,7 @@ impl TableBuilder {
         }
         self.run_ids
             .extend(report.map(|report| (run.report.clone(), report.run_id.clone())));
-        let is_compared = self.chosen == 0 && !self.tolerances.is_empty();
+        let is_compared = self.chosen == 0 && self.is_gate();
         if let Some(report) = report.filter(|report| is_compared && !self.gate_excludes(report)) {
             let mut report = report.clone();
             trim(&mut report);
@@ -136,12 +143,14 @@ impl TableBuilder {
 
     /// True if the values of an inconclusive run describe another test, so that they must not decide a gate.
     fn gate_excludes(&self, report: &Report) -> bool {
-        !self.tolerances.is_empty()
+        self.is_gate()
             && RunResult::of(report) == RunResult::Inconclusive
             && has_unaccounted_work(report)
     }
 
-    fn measure(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Reading>>> {
+    /// Sets the status of `run`, records its problems, and adds the columns that its report calls for. Returns a reading
+    /// for each column, or `None` if the values of the run must not be used.
+    fn evaluate_run(&mut self, run: &mut Run, report: &Report) -> Option<Vec<Option<Reading>>> {
         let reports = std::slice::from_ref(report);
         let is_valid = !run_selection::valid(reports).is_empty();
         self.has_outage |= run_selection::has_ended_early(report)
@@ -192,11 +201,12 @@ impl TableBuilder {
     /// If a later run added a default column, removes all runs and returns true. The caller must add them again.
     pub fn clear_if_incomplete(&mut self) -> bool {
         let mut records = self.variants.values().flatten();
+        // A run without any reading is unusable, not incomplete.
         let is_incomplete =
             records.any(|(_, readings)| (1..self.columns.len()).contains(&readings.len()));
-        self.variants.retain(|_, _| !is_incomplete);
-        self.compared.retain(|_, _| !is_incomplete);
         if is_incomplete {
+            self.variants.clear();
+            self.compared.clear();
             self.round_trips = RoundTrips::default();
         }
         is_incomplete
@@ -264,6 +274,7 @@ impl TableBuilder {
             self.columns
                 .extend(ColumnSpec::parse(columns::RUN_DURATION));
         }
+        let (compared_factor, _) = baseline;
         let mut table = self.lay_out(factors, baseline);
         let (effects, measures): (Vec<_>, Vec<_>) =
             self.add_columns(&mut table).into_iter().unzip();
@@ -273,7 +284,7 @@ impl TableBuilder {
         };
         let round_trips = self.round_trips.changes(&table);
         table.conclusions =
-            conclusion::statements(&table, baseline.0, &effects, &round_trips, advisor);
+            conclusion::statements(&table, compared_factor, &effects, &round_trips, advisor);
         let mut gate = Gate::evaluate(&table, &effects, advisor);
         let explanations = round_trips.into_iter().map(|change| change.statement);
         table.conclusions.splice(..0, explanations);
@@ -309,7 +320,8 @@ impl TableBuilder {
     }
 
     fn lay_out(&self, factors: Vec<Factor>, (factor, level): (usize, usize)) -> Table {
-        // The key is the position of each other level, and then that of the compared level.
+        // The key is the position of each other level, and then that of the compared level. Rows that are compared with
+        // each other are therefore adjacent.
         let mut rows = BTreeMap::new();
         for (levels, records) in &self.variants {
             let position = |(factor, level): (&Factor, &String)| {
@@ -378,23 +390,9 @@ impl TableBuilder {
             let repeats_errors = tolerates_failures(&self.tolerances)
                 && !values.is_empty()
                 && values.iter().all(|reading| reading.is_scheduled_rate);
-            // A lower throughput is no regression if the experiment has requested it.
-            let planned_rate =
-                |row: usize| readings.get(row)?.iter().flatten().next()?.planned_rate;
-            let lowers_rate = table.rows.iter().enumerate().any(|(index, row)| {
-                let rates = planned_rate(index).zip(row.baseline_row.and_then(planned_rate));
-                rates.is_some_and(|(rate, baseline)| rate < baseline)
-            });
-            let has_kept_up = table
-                .rows
-                .iter()
-                .zip(&readings)
-                .filter(|(row, _)| row.baseline_row.is_some())
-                .flat_map(|(_, readings)| readings.iter().flatten())
-                .all(|reading| reading.is_scheduled_rate);
-            let follows_plan = lowers_rate && has_kept_up;
+            let follows_plan = follows_lower_planned_rate(&table.rows, &readings);
             let is_result = column.is_result() && !repeats_errors && !follows_plan;
-            let is_gated = !self.tolerances.is_empty()
+            let is_gated = self.is_gate()
                 && (is_chosen || is_result && !measure.is_informational(&self.tolerances));
             let is_usage = matches!(measure, Measure::Cpu | Measure::Memory | Measure::Requests);
             let share = match index {
@@ -405,6 +403,7 @@ impl TableBuilder {
                 measure,
                 is_logarithmic: measure != Measure::ErrorRatio
                     && values.iter().all(|reading| reading.estimate.value > 0.0),
+                // `ALPHA` covers both directions, whereas each test is one-sided.
                 alpha: ALPHA / 2.0 * share / tests,
                 missing_work_alpha: crate::compare::OVERALL_LATENCY_ALPHA / tests,
                 stopping: self.stopping,
@@ -432,31 +431,18 @@ impl TableBuilder {
         effects
     }
 
-    /// Also returns [`FinishedTable::needs_more_runs`].
-    fn result(
-        &self,
-        table: &Table,
-        gate: Gate,
-        advisor: Advisor<'_>,
-        is_strict: bool,
-    ) -> (Answer, bool) {
-        let runs = table.rows.iter().flat_map(|row| &row.runs);
-        let describe_runs = |predicate: &dyn Fn(&Run) -> bool, problem: &str| {
-            let count = runs.clone().filter(|run| predicate(run)).count();
-            let total = kperf_text::count(runs.clone().count(), "run");
-            (count > 0).then(|| format!("{count} of {total} {problem}"))
-        };
-        let is_gate = !self.tolerances.is_empty();
-        let needs_more_runs = gate.needs_more_runs();
-        let decidable = (gate.describe_decidable_tolerances())
-            .filter(|_| self.stopping == Stopping::Sequential);
-        if let Some(message) = gate
-            .regression
-            .or_else(|| describe_runs(&|run| run.status == RunStatus::Failed, "failed"))
-        {
-            return (Answer::new(Outcome::Failed, message), false);
-        }
-        let has_criteria = is_gate || self.has_thresholds;
+    fn is_gate(&self) -> bool {
+        !self.tolerances.is_empty()
+    }
+
+    /// True if the user has set tolerances or thresholds.
+    fn has_criteria(&self) -> bool {
+        self.is_gate() || self.has_thresholds
+    }
+
+    /// Describes the runs whose problems make the whole table inconclusive, with a remedy. A run has a problem if it has a
+    /// `reason`.
+    fn describe_inconclusive_runs(&self, table: &Table, advisor: Advisor<'_>) -> Option<String> {
         // Other repetitions can stand in for a disturbed measurement, but not for work that the target did not do.
         let has_quorum = table.rows.iter().all(|row| {
             let conclusive = row.runs.iter().filter(|run| run.reason.is_none());
@@ -466,22 +452,43 @@ impl TableBuilder {
         let is_undecided = |run: &Run| match run.status {
             _ if run.reason.is_none() => false,
             // The gate itself counts the valid runs, because more repetitions may give it enough.
-            RunStatus::Invalid if is_gate || !has_criteria => self.has_outage,
-            RunStatus::Invalid | RunStatus::Ok if has_criteria => needs_all_runs,
+            RunStatus::Invalid if self.is_gate() || !self.has_criteria() => self.has_outage,
+            RunStatus::Invalid | RunStatus::Ok if self.has_criteria() => needs_all_runs,
             // Without criteria, overload is a result of the table.
             RunStatus::Ok => self.has_any_thresholds || !self.overloaded.contains(&run.report),
             _ => true,
         };
         let has_empty_row = table.rows.iter().any(|row| row.count(RunStatus::Ok) == 0);
-        let problem = describe_runs(&is_undecided, "had no conclusive result")
-            .or(has_empty_row.then(|| "a variant has no valid run".to_owned()))
-            .map(|problem| {
-                let stored = runs
-                    .clone()
-                    .filter(|run| run.reason.is_some() && self.run_ids.contains_key(&run.report));
-                let remedy = advisor.repeat_runs(stored.map(|run| run.report.clone()).collect());
-                format!("{problem}; fix the cause in the footnotes, then {remedy}")
-            });
+        let problem = describe_runs(table, is_undecided, "had no conclusive result")
+            .or(has_empty_row.then(|| "a variant has no valid run".to_owned()))?;
+        let runs = table.rows.iter().flat_map(|row| &row.runs);
+        let stored =
+            runs.filter(|run| run.reason.is_some() && self.run_ids.contains_key(&run.report));
+        let remedy = advisor.repeat_runs(stored.map(|run| run.report.clone()).collect());
+        Some(format!(
+            "{problem}; fix the cause in the footnotes, then {remedy}"
+        ))
+    }
+
+    /// Also returns [`FinishedTable::needs_more_runs`]. If `is_strict`, a gate passes only if it rules out a regression.
+    fn result(
+        &self,
+        table: &Table,
+        gate: Gate,
+        advisor: Advisor<'_>,
+        is_strict: bool,
+    ) -> (Answer, bool) {
+        let is_gate = self.is_gate();
+        let needs_more_runs = gate.needs_more_runs();
+        let decidable = (gate.describe_decidable_tolerances())
+            .filter(|_| self.stopping == Stopping::Sequential);
+        if let Some(message) = gate
+            .regression
+            .or_else(|| describe_runs(table, |run| run.status == RunStatus::Failed, "failed"))
+        {
+            return (Answer::new(Outcome::Failed, message), false);
+        }
+        let problem = self.describe_inconclusive_runs(table, advisor);
         let obstacle = (self.loads.obstacle())
             .or_else(|| self.machine_limit.clone())
             .or_else(|| unused_tolerance(&self.tolerances, &self.measured().0))
@@ -491,7 +498,7 @@ impl TableBuilder {
         let needs_more_runs = needs_more_runs && problem.is_none();
         let problem = problem.or(gate.inconclusive_reason);
         let is_noisy = gate.noise_note.is_some() || gate.comparison_note.is_some();
-        let outcome = match has_criteria || self.has_any_thresholds {
+        let outcome = match self.has_criteria() || self.has_any_thresholds {
             _ if problem.is_some() || is_strict && is_noisy => Outcome::Inconclusive,
             true => Outcome::Passed,
             false => Outcome::Completed,
@@ -511,6 +518,31 @@ impl TableBuilder {
         parts.extend(gate::describe_comparison(table).filter(|_| is_gate));
         (Answer::new(outcome, parts.join("; ")), needs_more_runs)
     }
+}
+
+/// True if a variant has a lower planned rate than its baseline, and all compared variants have kept up with their plan. A
+/// lower throughput is then no regression. `readings` has an entry for each run of each row.
+fn follows_lower_planned_rate(rows: &[Row], readings: &[Vec<Option<&Reading>>]) -> bool {
+    let planned_rate = |row: usize| readings.get(row)?.iter().flatten().next()?.planned_rate;
+    let lowers_rate = rows.iter().enumerate().any(|(index, row)| {
+        let rates = planned_rate(index).zip(row.baseline_row.and_then(planned_rate));
+        rates.is_some_and(|(rate, baseline)| rate < baseline)
+    });
+    let has_kept_up = rows
+        .iter()
+        .zip(readings)
+        .filter(|(row, _)| row.baseline_row.is_some())
+        .flat_map(|(_, readings)| readings.iter().flatten())
+        .all(|reading| reading.is_scheduled_rate);
+    lowers_rate && has_kept_up
+}
+
+/// Returns `2 of 10 runs PROBLEM`, or `None` if no run matches.
+fn describe_runs(table: &Table, matches: impl Fn(&Run) -> bool, problem: &str) -> Option<String> {
+    let runs = table.rows.iter().flat_map(|row| &row.runs);
+    let count = runs.clone().filter(|run| matches(run)).count();
+    let total = kperf_text::count(runs.count(), "run");
+    (count > 0).then(|| format!("{count} of {total} {problem}"))
 }
 
 /// Returns ` (size=10, kind=a)`: the row's levels of all factors but one.

@@ -53,6 +53,7 @@ pub(super) fn add<'a>(
     let mut groups = group_by(gated, |metric| Some(metric.measure));
     groups.sort_by_key(|(measure, _)| (*measure != Measure::OverallLatency, measure.name()));
     for (measure, metrics) in groups {
+        // The worst status among the gated columns of this measure. `None`, without such a column, is below every status.
         let shown = (0..measures.len())
             .filter(|column| {
                 measures[*column] == measure && table.columns[*column].tolerance.is_some()
@@ -97,7 +98,8 @@ fn add_cells<'a>(
         else {
             continue;
         };
-        for (row, estimate) in [(rows[0], metric.before), (rows[1], metric.after)] {
+        let [baseline, variant] = *rows;
+        for (row, estimate) in [(baseline, metric.before), (variant, metric.after)] {
             let cell = &mut table.rows[row].cells[column];
             cell.estimate = estimate.is_finite().then_some(estimate);
             for (run, value) in cell.values.iter_mut().enumerate() {
@@ -107,7 +109,7 @@ fn add_cells<'a>(
                 *value = own.map(|(_, value)| *value);
             }
         }
-        table.rows[rows[1]].cells[column].change = Some(change(metric));
+        table.rows[variant].cells[column].change = Some(change(metric));
     }
 }
 

@@ -17,7 +17,7 @@ use crate::{
 const MAX_STATEMENTS_PER_COLUMN: usize = 3;
 
 /// Returns a statement on the first column, and the significant changes and slopes of each column that the round
-/// trips do not explain.
+/// trips do not explain. `factor` is the index of the compared factor. `tests` has an entry for each row of each column.
 pub(super) fn statements(
     table: &Table,
     factor: usize,
@@ -33,11 +33,12 @@ pub(super) fn statements(
             continue;
         }
         let changes = compared.map(|row| (row, row.cells[index].change.unwrap_or_default()));
-        let mut effects = group_by(changes.clone(), |(row, change)| {
+        // The significant changes, grouped by the level of the compared factor and by direction.
+        let mut groups = group_by(changes.clone(), |(row, change)| {
             let key = (row.levels[factor].clone(), change.absolute > 0.0);
             change.verdict.is_significant().then_some(key)
         });
-        effects.sort_by(|(_, a), (_, b)| magnitude(b).total_cmp(&magnitude(a)));
+        groups.sort_by(|(_, a), (_, b)| magnitude(b).total_cmp(&magnitude(a)));
         // If the only factor has a slope, the slope describes the levels in between.
         let slopes = super::slopes::describe(table, index);
         let is_line = table.factors.len() == 1 && !slopes.is_empty();
@@ -46,22 +47,22 @@ pub(super) fn statements(
         } else {
             MAX_STATEMENTS_PER_COLUMN
         };
-        for ((level, is_higher), effect) in effects.iter().take(shown) {
+        for ((level, is_higher), group) in groups.iter().take(shown) {
             let total = changes
                 .clone()
                 .filter(|(row, _)| row.levels[factor] == *level)
                 .count();
-            let scope = match effect.as_slice() {
+            let scope = match group.as_slice() {
                 all if all.len() == total => String::new(),
                 [(row, _)] => super::other_levels(table, row, factor),
                 some => format!(" (in {} of {total} comparisons)", some.len()),
             };
             let verb = if *is_higher { "raises" } else { "lowers" };
             let (name, title) = (&table.factors[factor].name, &column.title);
-            let size = describe_size(table, index, effect);
+            let size = describe_size(table, index, group);
             statements.push(format!("{name}={level} {verb} {title} {size}{scope}"));
         }
-        if index == 0 && effects.is_empty() && !is_line {
+        if index == 0 && groups.is_empty() && !is_line {
             statements.push(describe_lack_of_change(table, &tests[0], advisor));
         }
         statements.extend(slopes);
@@ -149,6 +150,7 @@ fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> St
         None if is_inexact => ("about ", estimates.collect()),
         None => ("", estimates.collect()),
     };
+    // Formats the smallest and the largest size. Returns `None` if any change lacks such a size.
     let range = |size: fn(&Change) -> Option<f64>, format: &dyn Fn(f64) -> String| {
         let sizes = changes.iter().map(|change| size(change).map(f64::abs));
         let mut sizes: Vec<f64> = sizes.collect::<Option<_>>()?;
@@ -157,6 +159,7 @@ fn describe_size(table: &Table, column: usize, changes: &[(&Row, Change)]) -> St
         ends.dedup();
         Some(ends.join(" to "))
     };
+    // Both +100% and -50% are a factor of 2. Smaller changes are shown as percentages.
     let ratio =
         |change: &Change| Some(change.relative?.ln_1p().abs().exp()).filter(|ratio| *ratio >= 2.0);
     if let Some(ratios) = range(ratio, &digits) {

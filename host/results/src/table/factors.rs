@@ -1,4 +1,5 @@
-//! Orders the levels of factors, and selects the baseline.
+//! Orders the levels of factors, and selects the baseline. A factor is a name that varies between runs, and a level is one
+//! of its values.
 
 use kperf_formats::{go_duration, quantity};
 use run_result::experiment::Factor;
@@ -81,6 +82,7 @@ fn numeric_values(name: &str, levels: &[String]) -> Option<Vec<f64>> {
 pub fn baseline(factors: &[Factor], choice: Option<&str>) -> anyhow::Result<(usize, usize)> {
     let Some(choice) = choice else {
         let indexed = factors.iter().enumerate();
+        // Prefer the first factor that varies and is not numeric. Its first level is the baseline.
         let default = indexed
             .min_by_key(|(_, factor)| (factor.levels.len() < 2, factor.numeric_values.is_some()));
         return Ok((default.map_or(0, |(index, _)| index), 0));

@@ -1,4 +1,6 @@
 //! Evaluates the columns that have a tolerance, and the metrics that only `compare` has.
+//!
+//! A gate is a table that fails on a regression. Each of its rows is a variant, which is tested against its baseline's row.
 
 use std::{collections::BTreeMap, iter::zip};
 
@@ -106,6 +108,7 @@ impl Gate {
         let forecasts = || self.forecasts.iter().map(|(_, forecast)| forecast);
         let is_undecided =
             self.has_unconfirmed_change || self.awaits_valid_runs || !self.forecasts.is_empty();
+        // More runs are useful if they can still lead to a pass, or else confirm a regression.
         let may_pass = !forecasts().any(|forecast| forecast.is_futile);
         is_undecided && (may_pass || forecasts().any(|forecast| forecast.would_fail))
     }
@@ -151,6 +154,7 @@ impl Gate {
                 self.has_unconfirmed_change |= matches!(metric.verdict, Verdict::Unconfirmed(_));
             }
             let context = format!("with {variant}, compared with {baseline}");
+            // Taken before `fail_on_inconclusive`, so that mere noise yields a note instead of an inconclusive gate.
             let outcome = comparison.outcome();
             if outcome == Outcome::Passed {
                 // The note names only a few metrics, so those that worsened most come first.
@@ -197,6 +201,7 @@ impl Gate {
     }
 }
 
+/// Why a cell without a regression cannot pass, with a remedy. `None` if nothing but noise stands in its way.
 fn inconclusive_reason(
     table: &Table,
     column: usize,

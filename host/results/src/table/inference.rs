@@ -1,4 +1,7 @@
 //! Estimates the cells of one column, and tests their changes against the baseline.
+//!
+//! Each row is a variant, and its samples form a *group*. A repetition runs every variant once, so *drift*, a slow change
+//! of the environment, affects the runs of one repetition alike.
 
 use std::{collections::BTreeMap, iter::zip, ops::RangeFrom};
 
@@ -15,9 +18,10 @@ use crate::{
     statistics::{estimate, pooled_variance::PooledVariance},
 };
 
-/// The range of the number of other variants that estimate the drift. With fewer, one noisy variant would distort
-/// the median. More take time, and hardly improve it.
-const DRIFT_VARIANTS: [usize; 2] = [3, 16];
+/// The number of other variants that must estimate the drift. With fewer, one noisy variant would distort the median.
+const MIN_DRIFT_VARIANTS: usize = 3;
+/// More variants take time, and hardly improve the median.
+const MAX_DRIFT_VARIANTS: usize = 16;
 /// The variance of a median of many values, relative to that of their mean.
 const MEDIAN_VARIANCE_RATIO: f64 = std::f64::consts::FRAC_PI_2;
 
@@ -149,6 +153,7 @@ impl ColumnTest {
             return Effect::between(before, after, criteria);
         }
         let mut effect = between_without_drift(groups, pair, criteria)?;
+        // The variance of all variants gives a more sensitive test. It cannot fail a gate, but can call for more runs.
         if self.is_gated && before.repetitions() == after.repetitions() {
             let own = PooledVariance::new(
                 &[before.values(), after.values()],
@@ -237,16 +242,15 @@ fn between_without_drift(
     pair: [usize; 2],
     criteria: Criteria,
 ) -> Option<Effect> {
-    let [min_variants, max_variants] = DRIFT_VARIANTS;
     let mut adjusted = pair.map(|row| groups[row].clone());
     let others: Vec<(&Samples, f64)> = (groups.iter().enumerate())
         .filter(|(row, group)| {
             !pair.contains(row) && adjusted.iter().all(|own| own.is_paired_with(group))
         })
         .map(|(_, group)| (group, group.mean()))
-        .take(max_variants)
+        .take(MAX_DRIFT_VARIANTS)
         .collect();
-    if others.len() < min_variants {
+    if others.len() < MIN_DRIFT_VARIANTS {
         return Effect::between(&adjusted[0], &adjusted[1], criteria);
     }
     for run in 0..adjusted[0].len() {
@@ -259,7 +263,7 @@ fn between_without_drift(
         );
         for group in &mut adjusted {
             group.0[run].value -= drift;
-            // Without the drift, a paired test would only take a part of the significance level.
+            // Unpair the runs. With the drift removed, a paired test gains nothing, but shares the significance level.
             group.0[run].repetition = None;
         }
     }
