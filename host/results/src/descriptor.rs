@@ -138,6 +138,7 @@ impl MetricDescriptor {
         let quoted = quote(load);
         let escaped = quoted[1..quoted.len() - 1].to_owned();
         self.load_columns.iter().map(move |template| {
+            // The parts alternate between outside and inside quotes.
             let parts = template
                 .split('"')
                 .zip([load, &escaped].into_iter().cycle());

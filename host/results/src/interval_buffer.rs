@@ -99,6 +99,7 @@ impl PhaseIntervals {
                 _ => merged.push(interval),
             }
         }
+        // With an even number, the last interval has been merged with its predecessor, which was full.
         self.merged_in_last += if is_odd { 0 } else { self.merge_factor };
         self.merge_factor *= 2;
         self.series_count = merged.iter().map(|interval| interval.series.len()).sum();

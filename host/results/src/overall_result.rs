@@ -170,29 +170,14 @@ fn benchmark_outcome(report: &Report) -> Option<(Outcome, String)> {
     Some((outcome, message))
 }
 
+/// The order of the checks is their precedence: errors, missing parts and interruptions come first, then leftover objects,
+/// the benchmark's result, and the thresholds.
 fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, String) {
     let server_lost =
         describe_condition(report, ConditionKind::ServerUnreachable, code::TARGET_AWAY)
             .filter(|_| !report.is_completed());
-    let has_failed_phase = report
-        .phases
-        .iter()
-        .any(|phase| phase.end_state() == Some(EndState::Failed));
     if report.end_state() == Some(EndState::Failed) {
-        // A benchmark also fails if the server becomes unreachable. Report the server as the cause.
-        if let Some(server_lost) = server_lost.filter(|_| !has_failed_phase) {
-            return (Outcome::Unreachable, server_lost);
-        }
-        let cause = plugin_failure_suffix(report);
-        let facts = &report.facts;
-        if facts.has(ConditionKind::AccessDenied) && !facts.has(ConditionKind::PluginCrashed) {
-            let message = format!("the server denied a request{cause}");
-            return (Outcome::Unreachable, message);
-        }
-        return (
-            Outcome::Error,
-            format!("the run ended early with an error{cause}"),
-        );
+        return failed_run_outcome(report, server_lost);
     }
     if let Some(unreachable) = &inputs.unreachable {
         return (Outcome::Unreachable, unreachable.clone());
@@ -204,6 +189,7 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         return (Outcome::Unreachable, server_lost);
     }
     let unmet = threshold_failure(report);
+    // An abort by a threshold has the outcome of the thresholds. It is described only if one of them has failed in the end.
     let abort = describe_condition(report, ConditionKind::Aborted, code::THRESHOLD_ABORTED)
         .and_then(|message| match unmet {
             Some((Outcome::Failed, _)) => Some((Outcome::Failed, message)),
@@ -258,6 +244,28 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
         .or(benchmark)
         .or_else(|| threshold_success(&report.thresholds))
         .unwrap_or_else(|| (Outcome::Completed, caveat(report)))
+}
+
+/// The result of a run that ended with an error. `server_lost` is set if the server became unreachable.
+fn failed_run_outcome(report: &Report, server_lost: Option<String>) -> (Outcome, String) {
+    let has_failed_phase = report
+        .phases
+        .iter()
+        .any(|phase| phase.end_state() == Some(EndState::Failed));
+    // A benchmark also fails if the server becomes unreachable. Report the server as the cause.
+    if let Some(server_lost) = server_lost.filter(|_| !has_failed_phase) {
+        return (Outcome::Unreachable, server_lost);
+    }
+    let cause = plugin_failure_suffix(report);
+    let facts = &report.facts;
+    if facts.has(ConditionKind::AccessDenied) && !facts.has(ConditionKind::PluginCrashed) {
+        let message = format!("the server denied a request{cause}");
+        return (Outcome::Unreachable, message);
+    }
+    (
+        Outcome::Error,
+        format!("the run ended early with an error{cause}"),
+    )
 }
 
 /// The result if `--timeout` or an abort, and not a signal, has ended the work early.

@@ -184,6 +184,7 @@ impl SumsByName {
             let key = (series.name.clone(), series.labels.clone());
             let other = || (OTHER.to_owned(), Labels::new());
             let index = self.0.index_or_insert(key, MAX_SERIES);
+            // The sum of the further series is exempt from the limit, so this insertion cannot fail.
             let index = index.or_else(|| self.0.index_or_insert(other(), usize::MAX));
             let index = index.unwrap_or_default();
             if let Some((_, sum)) = self.0.entries.get_mut(index) {

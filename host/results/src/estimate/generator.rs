@@ -204,10 +204,13 @@ impl GeneratorEffect {
         latencies: Latencies<'_>,
         statistic: LatencyStatistic,
     ) -> Estimate {
+        // Lag can delay the send of each request in a sample, and the reading of the last response.
         let delays = DELAYS_PER_REQUEST - 1.0 + latencies.requests;
         let lag = self.lag;
+        // Each candidate is a valid lower bound, so the highest applies.
         let mut lower_bounds = vec![self.fastest];
-        // The lag does not show how long other requests have waited inside the load generator.
+        // Subtracting the lag is valid only if lag is the only problem: it does not show other waits inside the load
+        // generator.
         let delivered = self.is_only_late().then_some(latencies.times);
         lower_bounds.extend(delivered.map(|_| estimate.value - delays * lag.max));
         lower_bounds.extend(self.credential_waits.map(|waits| {
@@ -218,7 +221,8 @@ impl GeneratorEffect {
             (Some(times), LatencyStatistic::Mean) => {
                 lower_bounds.push(times.mean_ns / 1e9 - delays * lag.mean);
             }
-            // At most the fraction `late` of the samples was delayed by more than `lag`.
+            // At most the fraction `late` of the requests was delayed by more than `lag`. For example, the true p50 of
+            // single requests is at least the measured p49, minus the delays at the p99 of the lag.
             (Some(times), LatencyStatistic::Quantile(q)) => {
                 for (late, lag) in [(0.0, lag.max), (0.01, lag.p99), (0.5, lag.p50)] {
                     let level = q - late * latencies.requests;
@@ -257,7 +261,8 @@ fn cause_of_delay(lag: SendLag, phases: &[&Phase]) -> Uncertainty {
     }
 }
 
-/// In an open loop, only a slow server or an undelivered load causes such waits.
+/// Whether the clients of a closed loop waited for HTTP/2 streams. In an open loop, only a slow server or an undelivered
+/// load causes such waits.
 fn lacked_streams(report: &Report, phases: &[&Phase]) -> bool {
     is_degraded_by(report, Check::StreamWait)
         && phases.iter().any(|phase| {

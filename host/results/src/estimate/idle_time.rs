@@ -89,6 +89,8 @@ fn coverage(value: &Metric, report: &Report) -> Option<f64> {
     (coverage.is_finite() && coverage > MAX_COVERAGE).then_some(coverage)
 }
 
+/// The time between the first and the last scrape. For a component, it is a total divided by its rate, such as the CPU
+/// time divided by the mean CPU usage.
 fn scraped_seconds(value: &Metric, report: &Report) -> Option<f64> {
     if value.label("component").is_none() {
         let has_other_groups = report.facts.has(ConditionKind::ScrapesCoverOtherGroups);

@@ -55,6 +55,7 @@ pub(super) struct Accumulator {
     versions: DistinctValues<4>,
     plugins: Vec<Plugin>,
     thresholds: WorstThresholds,
+    /// The results of the sliding-window thresholds of [`Options::thresholds`], evaluated on each run separately.
     windows: WorstThresholds,
     outcomes: Outcomes,
     periods: ActivePeriods,
@@ -95,12 +96,7 @@ impl Accumulator {
         self.outcomes.add(runner, &report);
         self.missing_samples
             .extend(missing_sample_documents(&report));
-        match (&mut self.descriptors, Descriptors::from_report(&report)) {
-            (None | Some(Cow::Borrowed(_)), defaults @ Cow::Borrowed(_)) => {
-                self.descriptors = Some(defaults)
-            }
-            (known, added) => known.get_or_insert_default().to_mut().merge(&added),
-        }
+        self.add_descriptors(&report);
         self.classes.merge(StoredClasses::from_report(&report));
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
@@ -153,8 +149,30 @@ impl Accumulator {
                 *missing = missing.saturating_add(distribution.missing);
             }
         }
+        self.add_phases(runner, &group, report.phases, decoded, options);
+    }
+
+    /// Borrowed descriptors are the defaults, which the merged report does not store.
+    fn add_descriptors(&mut self, report: &Report) {
+        match (&mut self.descriptors, Descriptors::from_report(report)) {
+            (None | Some(Cow::Borrowed(_)), defaults @ Cow::Borrowed(_)) => {
+                self.descriptors = Some(defaults)
+            }
+            (known, added) => known.get_or_insert_default().to_mut().merge(&added),
+        }
+    }
+
+    /// The n-th phase with a name is merged with the n-th phase of that name in the other reports.
+    fn add_phases(
+        &mut self,
+        runner: &str,
+        group: &str,
+        phases: Vec<Phase>,
+        decoded: &DecodeCache,
+        options: &Options,
+    ) {
         let mut occurrences: HashMap<String, usize> = HashMap::new();
-        for mut phase in report.phases {
+        for mut phase in phases {
             if !options.raw_data {
                 self.has_discarded_raw |= phase.raw.take().is_some();
             }
@@ -162,7 +180,7 @@ impl Accumulator {
             let key = (phase.name.clone(), *occurrence);
             *occurrence += 1;
             if let Some(sum) = self.phases.entry(key, MAX_ENTRIES) {
-                sum.add(runner, &group, phase, decoded);
+                sum.add(runner, group, phase, decoded);
             }
         }
     }
@@ -217,7 +235,9 @@ impl Accumulator {
             .thresholds
             .are_separate(options.mixed && self.groups.len() > 1);
         let mut windows = self.windows.finish().thresholds;
-        windows.retain(|_| reports > 1 && self.periods.count() == reports);
+        // The windows of single runs apply only if no runs overlap.
+        let are_consecutive = reports > 1 && self.periods.count() == reports;
+        windows.retain(|_| are_consecutive);
         let worst = self.thresholds.finish();
         self.facts.benchmark_thresholds = worst.benchmark_thresholds;
         let mut documents = self.missing_samples;

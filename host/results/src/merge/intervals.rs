@@ -55,7 +55,8 @@ impl Intervals {
         let mut phases: HashMap<&str, (u32, &Interval)> = HashMap::new();
         for interval in intervals {
             let (count, first) = phases.entry(&interval.phase).or_insert((0, interval));
-            // The only interval of a phase is as long as that phase, even if another bulk of the same name follows.
+            // Check the length of the first interval when the second arrives. If the phase ended within its first interval,
+            // that interval is shorter than usual, even if another bulk of the same name follows.
             if *count == 1 && !interval_state::has_stopped_sending(first) {
                 let length_ns = first.length_ns;
                 let expected = *self
@@ -75,7 +76,8 @@ impl Intervals {
                 self.dropped += 1;
                 continue;
             };
-            if sum.start_unix_us == 0 && sum.counters.is_empty() {
+            let is_new_entry = sum.start_unix_us == 0 && sum.counters.is_empty();
+            if is_new_entry {
                 sum.start_unix_us = interval.start_unix_us;
                 sum.counters.clone_from(&interval.counters);
             } else if sum.start_unix_us.abs_diff(interval.start_unix_us) > MAX_START_SKEW_US {

@@ -67,6 +67,7 @@ fn check_histograms(report: &Report) -> anyhow::Result<DecodeCache> {
             &distribution.times,
         ));
     }
+    // The histograms so far must have buckets, and are cached. Those of intervals are validated only if they have buckets.
     let required_count = histograms.len();
     for interval in &report.intervals {
         let location = format!("interval {} of `{}`", interval.index, interval.phase);

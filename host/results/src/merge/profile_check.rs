@@ -121,6 +121,7 @@ impl Profile {
         );
         for (phase, (name, expected)) in phases(report).zip(&self.phases) {
             // `--runners` splits the rate and the total of a profile, whereas each runner of `rg run` sends all of it.
+            // Reports with different numbers of runners therefore match if either their sums or their per-runner values do.
             let is_same_sum = |key: &&str| phase.settings.get(*key) == expected.get(*key);
             let is_same_load = (MATCHED_SETTINGS.iter())
                 .filter(|key| !ROUNDED_UP_SETTINGS.contains(key))

@@ -1,5 +1,8 @@
 //! Evaluates thresholds on a merged report.
 //!
+//! A *stored* threshold comes from the merged runs, and a *new* threshold from the caller. Most thresholds are evaluated
+//! again on the *pooled* data of all runs. The others keep the worst result that any run has stored.
+//!
 //! A stored threshold keeps its worst result if it has a window or an abort, applies to a component, or did not pass on a
 //! metric that is not pooled. With `--mixed`, every stored threshold keeps its worst result if the runs all have thresholds,
 //! but not the same ones.
@@ -20,6 +23,7 @@ use crate::{
 #[derive(Debug)]
 pub struct EvaluatedReport {
     pub report: Report,
+    /// The thresholds that are evaluated on the pooled data.
     specs: Vec<ThresholdSpec>,
     /// Thresholds that cannot be evaluated on a report, such as windows and the tolerances of network
     /// benchmarks. They keep their worst stored result.
@@ -32,18 +36,7 @@ impl Merged {
     pub fn evaluate(self, thresholds: &[ThresholdSpec], max_runners: usize) -> EvaluatedReport {
         let mut report = self.report;
         let count = self.runners.len();
-        let unscraped = runner_summaries::unscraped_metrics(&self.runners);
-        report.metrics.extend(unscraped);
-        let selected = runner_summaries::select_worst(self.runners, max_runners);
-        let metrics = selected.iter().flat_map(RunnerSummary::metrics);
-        report.metrics.extend(metrics);
-        if count > max_runners {
-            let message = format!(
-                "the report has per-runner metrics for {max_runners} of {count} runners, prioritising those that ended early, had the most failures or had the highest latency"
-            );
-            let finding = Finding::info(code::MERGE_RUNNERS, message);
-            report.findings.push(finding);
-        }
+        add_runner_metrics(&mut report, self.runners, max_runners);
         let mut implicit = Vec::from_iter(report.thresholds.extract_if(.., |own| own.implicit));
         implicit.retain(|own| !threshold::is_replaced_by(own, thresholds, &report));
         let mut specs: Vec<ThresholdSpec> = Vec::new();
@@ -57,17 +50,7 @@ impl Merged {
                     .iter()
                     .all(|spec| spec.expression() != own.expression)
         }));
-        report
-            .findings
-            .retain(|finding| finding.code != code::MERGE_SEPARATE_THRESHOLDS);
-        report.facts.remove(ConditionKind::SeparateThresholds);
-        if !separate.is_empty() {
-            report.facts.record(ConditionKind::SeparateThresholds);
-            let message = "the runs have different thresholds, so each threshold keeps the worst result of its own runs; use --threshold to evaluate the merged data";
-            report
-                .findings
-                .push(Finding::warning(code::MERGE_SEPARATE_THRESHOLDS, message));
-        }
+        record_separate_thresholds(&mut report, &separate);
         for threshold in std::mem::take(&mut report.thresholds) {
             match ThresholdSpec::parse(&threshold.expression) {
                 // The merged metrics do not show that one of the runs lacks a value.
@@ -130,6 +113,37 @@ impl Merged {
         evaluated.report.thresholds.extend(separate);
         evaluated.report.thresholds.extend(implicit);
         evaluated
+    }
+}
+
+fn add_runner_metrics(report: &mut Report, runners: Vec<RunnerSummary>, max_runners: usize) {
+    let count = runners.len();
+    let unscraped = runner_summaries::unscraped_metrics(&runners);
+    report.metrics.extend(unscraped);
+    let selected = runner_summaries::select_worst(runners, max_runners);
+    let metrics = selected.iter().flat_map(RunnerSummary::metrics);
+    report.metrics.extend(metrics);
+    if count > max_runners {
+        let message = format!(
+            "the report has per-runner metrics for {max_runners} of {count} runners, prioritising those that ended early, had the most failures or had the highest latency"
+        );
+        let finding = Finding::info(code::MERGE_RUNNERS, message);
+        report.findings.push(finding);
+    }
+}
+
+/// Records whether some thresholds apply only to their own runs. Replaces the finding and the fact of an earlier merge.
+fn record_separate_thresholds(report: &mut Report, separate: &[Threshold]) {
+    report
+        .findings
+        .retain(|finding| finding.code != code::MERGE_SEPARATE_THRESHOLDS);
+    report.facts.remove(ConditionKind::SeparateThresholds);
+    if !separate.is_empty() {
+        report.facts.record(ConditionKind::SeparateThresholds);
+        let message = "the runs have different thresholds, so each threshold keeps the worst result of its own runs; use --threshold to evaluate the merged data";
+        report
+            .findings
+            .push(Finding::warning(code::MERGE_SEPARATE_THRESHOLDS, message));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Keeps the worst result of each threshold of the merged runs.
+//! Keeps the worst result of each threshold of the merged runs. A lower [`ThresholdStatus`] is worse.
 
 use std::collections::{BTreeSet, HashMap};
 

@@ -129,6 +129,7 @@ fn stream_wait_metrics(waits: &TimeHistogram, sent: u64) -> [Metric; 3] {
         (metric::STREAM_WAIT_MAX, 1.0),
     ]
     .map(|(name, q)| {
+        // `waits` has only the requests that waited. If 20 of 1 000 did, the p99 of all requests is the p50 of the waits.
         let tail_count = (1.0 - q) * sent as f64;
         let q_among_waits = 1.0 - tail_count / waits.len() as f64;
         let ns = if q_among_waits > 0.0 {

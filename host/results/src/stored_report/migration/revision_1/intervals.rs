@@ -131,7 +131,8 @@ pub(crate) fn estimate_states(intervals: &mut [Interval], tolerance: Duration) {
             || (interval.sending)
                 .is_some_and(|time| time.saturating_add(tolerance) < interval.length);
         state.is_sending &= !is_draining;
-        // A closed loop keeps its clients busy, except for a few that are between two iterations.
+        // A closed loop keeps its clients busy, except for a few that are between two iterations. A change of the requests
+        // in flight by more than 5 % plus one therefore shows an open loop.
         state.is_open_loop |= state.is_sending
             && interval.in_flight.abs_diff(initial_clients) > 1 + initial_clients / 20;
         state.backlog = (state.backlog)
@@ -142,9 +143,12 @@ pub(crate) fn estimate_states(intervals: &mut [Interval], tolerance: Duration) {
             is_first.or_insert(true);
         }
         let next = intervals.get(index + 1);
+        // This state is taken before the successes below, so the interval in which a first iteration ends still counts
+        // as a part of that iteration.
         let current = LoadState {
             backlog: match state.backlog {
-                // A single arrival may have been due just as the interval ended.
+                // A single arrival may have been due just as the interval ended, so the next interval decides between a
+                // backlog of 0 and 1.
                 0 | 1 => next
                     .is_some_and(|next| shows_backlog(interval, next))
                     .into(),
