@@ -1,4 +1,7 @@
 //! Accumulates the values of one quantity in constant memory. Times are seconds since the start of the period.
+//!
+//! A quantity is the CPU usage, the memory or a selected metric of an observed component. The period lasts from 0 to `end`.
+//! A reading can have a timestamp outside the period, because kubelets take their values on their own schedule.
 
 use run_result::time_series::{MIN_RATE_SECONDS, Point, TimeSeries};
 
@@ -20,11 +23,12 @@ pub(super) struct Samples {
     slope: f64,
     /// A running mean has no rounding error for a constant gauge.
     mean: f64,
+    /// The time that `mean` covers.
     seconds: f64,
 }
 
 impl Samples {
-    /// `since` applies only after a gap.
+    /// Adds the sample taken at `at`. It covers the time since the previous sample, or since `since` if it follows a gap.
     pub(super) fn add(&mut self, since: f64, at: f64, value: f64) {
         let earliest = self.series.points.last().map_or(0.0, |point| point.end);
         let (start, previous) = self.latest.unwrap_or((since.max(earliest), value));
@@ -54,11 +58,11 @@ impl Samples {
         self.peak = Some(self.peak.map_or(value, |peak| peak.max(value)));
     }
 
-    /// The mean of a counter comes from its `increase`. That of a gauge is weighted by time, without the gaps.
+    /// Returns `[mean, peak]`. The mean of a counter comes from its `increase`. That of a gauge is weighted by time, without the gaps.
     pub(super) fn mean_and_peak(&self, increase: Option<Increase>) -> [Option<f64>; 2] {
         let of_samples = (self.seconds > 0.0).then_some(self.mean);
         let mean = increase.map(Increase::rate).or(of_samples);
-        // A short period has no rate of its own.
+        // The peak is at least the mean. This gives a peak to a period that is too short for any sampled rate.
         let min_peak = mean.filter(|_| !increase.is_some_and(|increase| increase.has_excess));
         [mean, self.peak.into_iter().chain(min_peak).reduce(f64::max)]
     }
@@ -112,7 +116,7 @@ pub(super) struct Counter {
     pending: Option<Increase>,
     /// The latency of the scrape at the start of `pending`.
     start_latency: f64,
-    /// The highest rate that a pending increase had, however its responses were delayed.
+    /// A lower bound of the peak rate, from the increases whose scrapes were too unevenly delayed for an exact rate.
     pub(super) min_peak: f64,
 }
 
@@ -125,9 +129,10 @@ impl Counter {
     }
 
     /// Returns the increase since the previous rate, once it is long enough for the next. An increase that crosses the
-    /// start or the end has no rate.
+    /// start or the end has no rate. `latency` is the duration of the scrape, by which `increase.at` may be too late.
     pub(super) fn add(&mut self, increase: Increase, latency: f64, end: f64) -> Option<Increase> {
-        if increase.at.min(end) <= increase.since.max(0.0) {
+        let has_no_time_in_period = increase.at.min(end) <= increase.since.max(0.0);
+        if has_no_time_in_period {
             self.start_latency = latency;
             return None;
         }
@@ -145,6 +150,7 @@ impl Counter {
             return None;
         }
         if delay.abs() > seconds * MAX_RATE_ERROR {
+            // If the earlier scrape was the slower one, the true interval may be longer than `seconds` by the difference.
             self.min_peak = self.min_peak.max(value / (seconds - delay.min(0.0)));
             return None;
         }

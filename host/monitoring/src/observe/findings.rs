@@ -6,7 +6,8 @@ use kperf_results::{names::code, terminal_summary::format_value};
 
 use super::{Work, recorder::Recorder};
 
-/// A period of this many windows contains a whole window, even if their lengths vary.
+/// `metrics.k8s.io` averages its values over windows. A period of this many windows contains a whole window, even if their
+/// lengths vary.
 const MIN_WINDOWS: f64 = 3.0;
 
 /// Returns one warning for the components of `control-plane` that a cluster without kubeadm lacks.
@@ -66,14 +67,14 @@ impl Recorder {
                 )
             }
             None if has_readings => {}
-            // One warning names all such components.
+            // `missing_static_pods` names all such components in one warning.
             None if self.spec.is_control_plane => {}
             None => warn(
                 code::OBSERVE_NO_DATA,
                 "no running pod was found; check the namespace and the selector",
             ),
         }
-        if has_readings && self.skew() != (false, false) {
+        if has_readings && (self.misses_start() || self.covers_extra_time()) {
             let seconds = self.gaps.end_skew.max(self.gaps.start_skew.abs());
             let message = format!(
                 "a scrape missed the start or the end by {seconds:.1} s; measure for longer"
@@ -118,8 +119,9 @@ impl Recorder {
             (InstanceEvent::Restart, self.restarts, "restart"),
         ];
         for (kind, count, noun) in kinds.into_iter().filter(|_| self.spec.has_usage()) {
-            let events = self.events.iter().filter(|event| event.1 == kind);
-            if let Some((.., instance)) = events.min_by(|a, b| a.0.total_cmp(&b.0)) {
+            let events = self.events.iter().filter(|(_, event, _)| *event == kind);
+            let first = events.min_by(|(a_time, ..), (b_time, ..)| a_time.total_cmp(b_time));
+            if let Some((.., instance)) = first {
                 let count = kperf_text::count(count, noun);
                 let mut message = format!("{count}, the first in {instance}");
                 // A pod that is killed at its start has no series to show its limit.
@@ -176,6 +178,7 @@ impl Recorder {
         notes
     }
 
+    /// Lists the Prometheus names of the selected quantities, separated by commas.
     fn metric_names(&self, is_selected: impl Fn(&Quantity) -> bool) -> String {
         let process = [
             (Quantity::Cpu, "process_cpu_seconds_total"),

@@ -1,4 +1,7 @@
 //! The values of one instance during one period. Times are seconds since the start of the period.
+//!
+//! An instance is a pod or a process of an observed component. A round polls all instances, and the first round is the
+//! baseline. A quantity is the CPU usage, the memory or a selected metric.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +27,7 @@ pub(super) struct InstanceRecord {
     pub(super) early_values: BTreeMap<Quantity, f64>,
     pub(super) memory_limit: Option<f64>,
     pub(super) was_oom_killed: bool,
+    /// The number of the latest round that listed the instance.
     pub(super) last_round: u64,
     /// True from a gap until the next reading.
     pub(super) is_interrupted: bool,
@@ -37,6 +41,7 @@ impl InstanceRecord {
             .for_each(|samples| samples.latest = None);
     }
 
+    /// True if no further reading of the instance can fall before `end`.
     pub(super) fn has_passed(&self, end: f64) -> bool {
         self.last_reading >= Some(end) || self.appeared >= Some(end)
     }
@@ -66,18 +71,20 @@ impl InstanceRecord {
     }
 }
 
-/// Returns the instances with the highest means and peaks, which decide any upper bound on the instances, and some
-/// that ran out of memory.
+/// Selects the instances that a report lists: those with the highest means and peaks, because they decide any threshold on
+/// a maximum, and a few that ran out of memory.
 pub(super) fn largest(instances: &BTreeMap<String, InstanceRecord>, end: f64) -> BTreeSet<String> {
     let mut largest = BTreeSet::new();
+    // The positions in the result of `mean_and_peak`.
+    let (mean, peak) = (0, 1);
     for quantity in [Quantity::Cpu, Quantity::Memory] {
-        for statistic in 0..2 {
+        for statistic in [mean, peak] {
             let mut ranking: Vec<_> = instances
                 .iter()
                 .filter(|(name, _)| !largest.contains(*name))
                 .map(|(name, record)| (record.mean_and_peak(quantity, end)[statistic], name))
                 .collect();
-            ranking.sort_by(|a, b| b.0.unwrap_or(0.0).total_cmp(&a.0.unwrap_or(0.0)));
+            ranking.sort_by(|(a, _), (b, _)| b.unwrap_or(0.0).total_cmp(&a.unwrap_or(0.0)));
             ranking.truncate(INSTANCES_PER_RANKING);
             largest.extend(ranking.into_iter().map(|(_, name)| name.clone()));
         }

@@ -1,4 +1,7 @@
 //! Polls the components from a dedicated thread, off the measured path.
+//!
+//! A *component* is a set of pods or processes whose usage a run records. A *round* polls all of them once. Each [`Period`]
+//! has a [`Recorder`] for each component, whose first round is its *baseline*. Overlapping periods share the rounds.
 
 use std::{
     path::Path,
@@ -43,6 +46,7 @@ pub struct Observer {
     rounds: watch::Sender<()>,
     runtime: Handle,
     shutdown: Shutdown,
+    /// Dropping the sender ends the thread.
     _thread: Arc<oneshot::Sender<()>>,
 }
 
@@ -136,7 +140,7 @@ impl Observer {
     pub async fn open(&self) -> Period {
         let period = self.start_period(Instant::now());
         period.wait_for_baseline().await;
-        // The fast components have been idle while the slow ones responded.
+        // The baselines of the fast components have aged while the slow components responded, so they may need a renewal.
         for _ in 0..MAX_BASELINE_RENEWALS {
             for (component, recorder) in self.components.iter().zip(&*period.recorders) {
                 if recorder.lock().renew_baseline(Instant::now()) {
@@ -270,6 +274,7 @@ impl Period {
         (self.recorders.iter()).any(|recorder| recorder.lock().has_readings())
     }
 
+    /// Waits until all recorders are done. A recorder that is not done in time gets a gap with the reason `failure`.
     async fn wait_until(&self, is_done: fn(&Recorder) -> bool, limit: Duration, failure: &str) {
         let pending = || {
             self.recorders
@@ -294,6 +299,7 @@ impl Component {
                 .interval()
                 .unwrap_or(Duration::MAX)
                 .saturating_sub(started.elapsed());
+            // Sleep until the next round is due, or until a period requests one.
             timeout(delay, self.poll_now.notified()).await.ok();
             if self.interval().is_none() {
                 continue;

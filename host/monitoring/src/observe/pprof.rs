@@ -26,7 +26,7 @@ use tokio::{
     time::{timeout, timeout_at},
 };
 
-/// Also the time by which the last segment can delay the report.
+/// The length of one CPU profile. It is also the time by which the last segment can delay the report.
 const SEGMENT: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_secs(15);
 const MAX_REPLICAS: usize = 16;
@@ -43,7 +43,7 @@ struct Profiler {
     plain_client: EndpointClient,
     directory: PathBuf,
     end: StopSignal,
-    /// For each profile, a replica for which it was saved last.
+    /// For each saved profile, the name of one replica, for the command that a finding suggests.
     saved: Mutex<BTreeMap<String, String>>,
     first_error: Mutex<Option<String>>,
 }
@@ -95,7 +95,7 @@ impl Profiler {
             return self.record_cpu().await;
         }
         self.save(&profile, &profile, "start").await;
-        // Without the second file, there is no command to suggest.
+        // The suggested command needs the file of the end, so the profile counts as saved only after that download.
         self.saved.lock().remove(&profile);
         self.end.stopped().await;
         self.save(&profile, &profile, "end").await;
@@ -232,23 +232,21 @@ impl Profiler {
 
 /// The segments of the CPU profile. Above the limits, they become an evenly spaced sample of the period.
 struct Segments {
+    /// For each segment, the path and the size in bytes of each replica's file.
     files: Vec<Vec<(PathBuf, usize)>>,
     /// The time between the starts of two segments.
     interval: Duration,
 }
 
 impl Segments {
+    fn total_bytes(&self) -> usize {
+        self.files.iter().flatten().map(|(_, bytes)| bytes).sum()
+    }
+
     fn push(&mut self, files: Vec<(PathBuf, usize)>) {
         self.files.push(files);
-        while self.files.len() > MAX_SEGMENTS
-            || self
-                .files
-                .iter()
-                .flatten()
-                .map(|(_, bytes)| bytes)
-                .sum::<usize>()
-                > MAX_CPU_BYTES
-        {
+        while self.files.len() > MAX_SEGMENTS || self.total_bytes() > MAX_CPU_BYTES {
+            // Delete every second segment, and record half as often from now on.
             for (path, _) in self.files.iter().skip(1).step_by(2).flatten() {
                 std::fs::remove_file(path).ok();
             }

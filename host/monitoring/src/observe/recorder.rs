@@ -1,4 +1,8 @@
 //! Records the rounds of one component during one period. Times are seconds since the start of the period.
+//!
+//! A *round* polls all *instances* (pods or processes) of the component, and yields at most one *reading* of each. The first
+//! round is the *baseline*. Readings come either from the kubelets, which sample on their own schedule, or from a metrics
+//! *endpoint*, which is read at the time of the round. Failed and late rounds are recorded in [`Gaps`].
 
 mod totals;
 
@@ -46,9 +50,11 @@ pub(super) struct Recorder {
     pub(super) start: Instant,
     pub(super) end: Option<Instant>,
     /// True once the first round after the end has been added.
-    is_closed: bool,
+    has_round_after_end: bool,
+    /// True once every instance has its values at the end. With kubelets, that can take further rounds.
     is_finished: bool,
     rounds: u64,
+    /// How long the baseline took.
     baseline_seconds: f64,
     /// When the latest round ended.
     pub(super) elapsed: f64,
@@ -67,6 +73,7 @@ pub(super) struct Recorder {
     pub(super) missed_leader: bool,
     pub(super) restarts: u64,
     pub(super) oom_kills: u64,
+    /// The time, the kind and the instance of each event.
     pub(super) events: Vec<(f64, InstanceEvent, String)>,
 }
 
@@ -76,7 +83,7 @@ impl Recorder {
             spec,
             start,
             end: None,
-            is_closed: false,
+            has_round_after_end: false,
             is_finished: false,
             rounds: 0,
             baseline_seconds: 0.0,
@@ -95,7 +102,7 @@ impl Recorder {
         }
     }
 
-    /// Starts again if a new baseline would be much closer to `now`.
+    /// Starts again if a new baseline would be much closer to `now`. Returns true if it did.
     pub(super) fn renew_baseline(&mut self, now: Instant) -> bool {
         let age = self.offset(now) - self.baseline_seconds;
         let is_stale = self.has_baseline()
@@ -163,6 +170,7 @@ impl Recorder {
             .unwrap_or(growing.clamp(shortest, MAX_INTERVAL))
     }
 
+    /// Returns the seconds since the start, which are negative before it. A subtraction of instants saturates at zero.
     fn offset(&self, instant: Instant) -> f64 {
         (instant - self.start).as_secs_f64() - (self.start - instant).as_secs_f64()
     }
@@ -173,6 +181,7 @@ impl Recorder {
         end.map_or(f64::INFINITY, |end| self.offset(end))
     }
 
+    /// Adds a round that took the time `polled`.
     pub(super) fn add(&mut self, round: &Round, polled: Range<Instant>) {
         if self.is_finished || (polled.start < self.start && !self.has_baseline()) {
             return;
@@ -186,9 +195,9 @@ impl Recorder {
         self.rounds += 1;
         let mut failure = round.as_ref().err().cloned();
         // The timestamps of the kubelets do not depend on when they are polled.
-        let delay = (is_overdue && !follows_failure && !self.reads_kubelets())
+        let delay_reason = (is_overdue && !follows_failure && !self.reads_kubelets())
             .then(|| format!("a scrape ended {length:.0} s after the previous one"));
-        if (failure.is_some() && self.have_values_expired()) || delay.is_some() {
+        if (failure.is_some() && self.have_values_expired()) || delay_reason.is_some() {
             self.instances
                 .values_mut()
                 .for_each(InstanceRecord::interrupt);
@@ -215,17 +224,17 @@ impl Recorder {
                 && record.is_some_and(|record| !record.has_passed(self.end_offset()))
         };
         self.is_finished = is_after_end && !round.iter().flatten().any(is_pending);
-        self.is_closed |= is_after_end;
+        self.has_round_after_end |= is_after_end;
         self.track_skew();
         self.gaps.may_hide_peak |=
-            is_overdue && (follows_failure || failure.is_some() || delay.is_some());
+            is_overdue && (follows_failure || failure.is_some() || delay_reason.is_some());
         if failure.is_some() {
             self.gaps.is_at_boundary |= self.rounds == 1 || self.is_finished;
         } else if let Ok(instances) = round {
             self.gaps.last_success = self.elapsed;
             self.missed_leader |= self.is_leader_elsewhere(instances);
         }
-        if let Some(reason) = failure.or(delay) {
+        if let Some(reason) = failure.or(delay_reason) {
             self.gaps.unsampled_seconds += length;
             self.gaps.reason = Some(reason);
         }
@@ -270,7 +279,8 @@ impl Recorder {
         !self.reads_kubelets() || self.elapsed - self.gaps.last_success > self.max_sample_distance()
     }
 
-    /// A failover between observed replicas, and the election of a new process, have no leader at all.
+    /// True if a replica that is not observed must be the leader, because no observed replica is. That does not follow during
+    /// a failover between observed replicas, or during the election of a new process.
     fn is_leader_elsewhere(&self, instances: &[Instance]) -> bool {
         let is_new = |instance: &Instance| {
             instance
@@ -279,6 +289,7 @@ impl Recorder {
         };
         let may_be_failover = self.rounds > 1 && self.max_instances > 1;
         let may_be_election = !self.is_finished && instances.iter().all(is_new);
+        // `None` if no instance takes part in an election, and `Some(true)` if any instance leads.
         let has_leader = instances
             .iter()
             .filter_map(|instance| instance.is_leader)
@@ -313,6 +324,7 @@ impl Recorder {
             && record.last_reading.is_none()
             && age <= MAX_STARTUP_SECONDS;
         let result = match &instance.reading {
+            // The instance already has its values at the end.
             _ if record.last_reading >= Some(self.end_offset()) => Ok(()),
             Ok(Some(reading)) => {
                 self.add_reading(&mut record, reading);
@@ -397,13 +409,14 @@ impl Recorder {
                 last_seen.filter(|_| timestamp.is_some() || self.gaps.missing.contains(quantity));
             let span = self.snap(own_since.unwrap_or(since).min(taken))..self.snap(taken);
             let total = self.totals.entry(*quantity).or_default();
+            // The start of the time that a new sample covers, and its value.
             let sample = match *value {
                 Value::Gauge(value) if span.end < 0.0 => {
                     record.early_values.entry(*quantity).or_insert(value);
                     None
                 }
-                // A later value only confirms that a rise continued until the end.
-                Value::Gauge(later) if span.end > end && self.is_closed => {
+                // A value from after the period is no sample. It can only confirm that a rise continued until the end.
+                Value::Gauge(later) if span.end > end && self.has_round_after_end => {
                     let samples = record
                         .samples
                         .get(quantity)

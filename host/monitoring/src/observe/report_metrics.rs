@@ -1,4 +1,6 @@
 //! Converts the record of a component to the metrics and time series of a report.
+//!
+//! A *bound* is the label that marks a value as uncertain, such as `at-least`; see [`Bounds`].
 
 use std::time::UNIX_EPOCH;
 
@@ -109,6 +111,7 @@ impl Recorder {
     pub(super) fn add_results(&self, work: Work, observed: &mut Observed) {
         observed.metrics.extend(self.metrics(work));
         observed.findings.extend(self.findings(work));
+        // The start of the period as a Unix timestamp in seconds.
         let origin = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
             - self.start.elapsed().as_secs_f64();
         for row in self.rows() {
@@ -171,31 +174,38 @@ impl Recorder {
 
     fn usage_metrics(&self, work: Work) -> impl Iterator<Item = Metric> {
         let cpu = self.increase(Quantity::Cpu).map(|increase| increase.value);
+        // A count of 0 gives a value that is not finite, which `new_metric` omits.
         let per = |value: Option<f64>, count: u64| Some(value? / count as f64);
         let limit = |quantity| self.totals.get(&quantity)?.samples.series.limit;
         let has_data = !self.totals.is_empty() || !self.events.is_empty();
         let restarts = has_data.then_some(self.restarts as f64);
-        let (instances, bound) = if has_data {
+        let (instances, instances_bound) = if has_data {
             (Some(self.max_instances as f64), None)
         } else {
             (Some(0.0), Some(AT_LEAST))
         };
         let oom_kills = (has_data && self.reads_kubelets()).then_some(self.oom_kills as f64);
-        let sum = self.bounds(Quantity::Cpu).count;
+        let cpu_bound = self.bounds(Quantity::Cpu).count;
         let growth_bound = self.bounds(Quantity::Memory).growth;
-        let events = (self.gaps.is_at_boundary || self.may_hide_restart()).then_some(AT_LEAST);
+        let events_bound =
+            (self.gaps.is_at_boundary || self.may_hide_restart()).then_some(AT_LEAST);
         let (per_request, per_object) = (per(cpu, work.requests), per(cpu, work.objects));
         let (cores, bytes) = (limit(Quantity::Cpu), limit(Quantity::Memory));
         let growth = per(self.memory_growth(), work.objects);
         [
-            (metric::COMPONENT_CPU_TIME, cpu, "seconds", sum),
+            (metric::COMPONENT_CPU_TIME, cpu, "seconds", cpu_bound),
             (
                 metric::COMPONENT_CPU_PER_REQUEST,
                 per_request,
                 "seconds",
-                sum,
+                cpu_bound,
             ),
-            (metric::COMPONENT_CPU_PER_OBJECT, per_object, "seconds", sum),
+            (
+                metric::COMPONENT_CPU_PER_OBJECT,
+                per_object,
+                "seconds",
+                cpu_bound,
+            ),
             (
                 metric::COMPONENT_MEMORY_PER_OBJECT,
                 growth,
@@ -204,9 +214,19 @@ impl Recorder {
             ),
             (metric::COMPONENT_CPU_LIMIT, cores, "cores", None),
             (metric::COMPONENT_MEMORY_LIMIT, bytes, "bytes", None),
-            (metric::COMPONENT_RESTARTS, restarts, "count", events),
-            (metric::COMPONENT_OOM_KILLS, oom_kills, "count", events),
-            (metric::COMPONENT_INSTANCES, instances, "count", bound),
+            (metric::COMPONENT_RESTARTS, restarts, "count", events_bound),
+            (
+                metric::COMPONENT_OOM_KILLS,
+                oom_kills,
+                "count",
+                events_bound,
+            ),
+            (
+                metric::COMPONENT_INSTANCES,
+                instances,
+                "count",
+                instances_bound,
+            ),
             (
                 metric::COMPONENT_RESOLUTION,
                 self.resolution,
@@ -311,6 +331,7 @@ impl Recorder {
         }
     }
 
+    /// Returns the mean and the maximum of one instance, or of the total if `instance` is `None`.
     fn statistics(
         &self,
         quantity: Quantity,
@@ -320,9 +341,12 @@ impl Recorder {
         instance: Option<&String>,
     ) -> Vec<Statistic> {
         let bounds = self.bounds(quantity);
-        let mean_bound = self
-            .increase(quantity)
-            .map_or(bounds.gauge_mean, |_| bounds.rate);
+        let is_counter = self.increase(quantity).is_some();
+        let mean_bound = if is_counter {
+            bounds.rate
+        } else {
+            bounds.gauge_mean
+        };
         let peak_bound = instance.map_or(bounds.peak, |_| bounds.instance_peak);
         vec![
             (mean_name, mean, unit, mean_bound),

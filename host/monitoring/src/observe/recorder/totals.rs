@@ -1,4 +1,7 @@
 //! The totals of a component over its instances.
+//!
+//! An instance is a pod or a process, and a round polls all instances once. An instance is *current* if the latest round
+//! listed it, and otherwise *former*. Times are seconds since the start of the period.
 
 use kperf_cluster::{
     observe::{Instance, Quantity},
@@ -24,13 +27,14 @@ pub(in crate::observe) struct Total {
     pub(in crate::observe) early_rise: f64,
     /// The increases of the former instances that are no longer stored.
     evicted: Option<Increase>,
-    /// The time that the new values of the current round cover.
+    /// The start and the end of the time that the new values of the current round cover.
     pub(super) round_span: Option<(f64, f64)>,
     pub(super) round_histogram: Buckets,
 }
 
 impl Total {
-    /// Keeps the lower value in the baseline, because the work may have caused a rise.
+    /// Compares an instance's `early` value, from before the period, with its `first` value within the period.
+    /// The baseline keeps the lower value, because the work may have caused a rise.
     pub(super) fn replace_early_value(&mut self, early: f64, first: f64) {
         self.early_rise += (first - early).max(0.0);
         self.baseline = self
@@ -57,7 +61,9 @@ impl Recorder {
                 has_all_instances && !current.iter().any(|record| record.awaits_value(quantity));
             match (sum.filter(|_| is_complete), total.round_span.take()) {
                 (Some(sum), Some((since, at))) => total.samples.add(since, at, sum),
+                // No instance had a new value in this round.
                 (Some(_), None) => {}
+                // The total has a gap.
                 (None, _) => total.samples.latest = None,
             }
             if let Some(sum) = sum {
@@ -95,6 +101,8 @@ impl Recorder {
         }
     }
 
+    /// Records the gaps that former instances leave, and removes all but the largest of them. The increases of their counters
+    /// remain in the totals.
     pub(super) fn evict_former_instances(&mut self) {
         let end = self.end_offset();
         let reads_kubelets = self.reads_kubelets();
@@ -107,10 +115,12 @@ impl Recorder {
                 .samples
                 .get(&Quantity::Memory)
                 .filter(|_| reads_kubelets);
+            // A pod whose memory was still rising may have peaked after its last reading.
             self.gaps.may_hide_peak |= memory
                 .is_some_and(|memory| memory.extrapolated_peak(self.elapsed.min(end)).is_some());
             record.interrupt();
-            if record.last_round + 1 == self.rounds {
+            let has_just_ended = record.last_round + 1 == self.rounds;
+            if has_just_ended {
                 let measured_until = record.last_reading.unwrap_or(0.0).max(0.0);
                 self.gaps
                     .miss_pod_end(self.elapsed.min(end) - measured_until, self.max_instances);
