@@ -1,9 +1,12 @@
 //! Breaks down the mean response time of a load in one period.
 //!
-//! A starved server starts its timer late, so its wait for a CPU looks like network time. Unlike a network delay, that wait
-//! spares the fastest requests. The time above theirs therefore counts as `apiserver` if `server_pressure` has a signal.
-//! Unless the server reached a limit of its own, this wait can grow by at most three times as much as the time within the
-//! server's timer. The rest is unattributed.
+//! The *server's timer* is the duration that an API server measures for a request. The rest of the client's service time is
+//! *outside* that timer, and counts as `network` unless there is evidence against it. Time that cannot be assigned to a
+//! component is `unattributed`, with an [`Ambiguity`] as the reason.
+//!
+//! A server that is short of CPU starts its timer late, so its wait for a CPU looks like network time. A network delay slows
+//! all requests, whereas that wait spares the fastest ones. If the server shows [`Pressure`], the outside time above that of
+//! the fastest requests therefore counts as `apiserver`. `max_explained_wait` limits this amount.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +22,7 @@ use super::{
     client_totals::{ClientTotals, Load},
     component_times::ComponentTimes,
     server_pressure::Pressure,
-    server_time::{self, ServerTime},
+    server_time::{self, ServerTime, ServerTimes},
     stage::{Stage, StageTimes, max_audit_delay},
 };
 
@@ -141,49 +144,7 @@ impl<'a> Breakdown<'a> {
             if client.requests == 0.0 {
                 continue;
             }
-            let service = client.service_seconds / client.requests;
-            let sent = key.as_ref().and_then(|key| window.sent.get(key));
-            let server = key
-                .as_ref()
-                .and_then(|key| by_type.get(&breakdown.served_key(key)));
-            let mut times = ComponentTimes::default();
-            match sent.zip(server) {
-                _ if key
-                    .as_ref()
-                    .is_some_and(|key| breakdown.has_slower_foreign_requests(key, series)) =>
-                {
-                    breakdown.leave_unattributed(&mut times, service, Ambiguity::ForeignRequests);
-                }
-                Some((sent, server)) if sent.service_seconds > 0.0 && server.requests > 0.0 => {
-                    // `sent` assumes evenly spread responses, so it misses part of a burst just before a scrape.
-                    let has_burst = (sent.requests..=server.requests).contains(&client.requests);
-                    let sent = if has_burst { &client } else { sent };
-                    times = breakdown.split_service_time(sent, server);
-                    // The window may include faster requests from before and after the period.
-                    let slowdown = (service * sent.requests / sent.service_seconds).max(1.0);
-                    let audit = max_audit_delay(&breakdown.counters, sent.requests) * slowdown;
-                    times.fit(service);
-                    breakdown.add_stages(&mut times, server, audit, client.requests);
-                    let cpu_wait = breakdown.split_outside_time(&mut times, series);
-                    breakdown.cpu_wait += cpu_wait * client.requests;
-                }
-                _ => {
-                    let ambiguity = match key {
-                        _ if window.servers.instances.is_empty() => Ambiguity::NoMetrics,
-                        _ if client.unhandled(0.0) > client.requests / 2.0 && key.is_some() => {
-                            Ambiguity::RejectedRequests
-                        }
-                        Some(key)
-                            if server_time::is_timed(key)
-                                && !is_aggregated(key, &window.servers) =>
-                        {
-                            Ambiguity::UncountedRequests
-                        }
-                        _ => Ambiguity::UntimedRequests,
-                    };
-                    breakdown.leave_unattributed(&mut times, service, ambiguity);
-                }
-            }
+            let times = breakdown.split_series(key.as_ref(), series, &client, &by_type);
             sums.add_scaled(&times, client.requests);
             sums.add(Component::Client, client.waiting_seconds);
             breakdown.client.add_scaled(&client, 1.0);
@@ -192,6 +153,65 @@ impl<'a> Breakdown<'a> {
         breakdown.stages = breakdown.stages.scaled(1.0 / breakdown.client.requests);
         breakdown.cpu_wait /= breakdown.client.requests.max(1.0);
         breakdown
+    }
+
+    /// Splits the mean service time of one series, whose totals are `client`. Also adds to the stages, the wait for a CPU and
+    /// the ambiguities of the breakdown.
+    fn split_series(
+        &mut self,
+        key: Option<&RequestKey>,
+        series: &Series,
+        client: &ClientTotals,
+        by_type: &ServerTimes,
+    ) -> ComponentTimes {
+        let window = self.window;
+        let service = client.service_seconds / client.requests;
+        let sent = key.and_then(|key| window.sent.get(key));
+        let server = key.and_then(|key| by_type.get(&self.served_key(key)));
+        let mut times = ComponentTimes::default();
+        if key.is_some_and(|key| self.has_slower_foreign_requests(key, series)) {
+            self.leave_unattributed(&mut times, service, Ambiguity::ForeignRequests);
+            return times;
+        }
+        match sent.zip(server) {
+            Some((sent, server)) if sent.service_seconds > 0.0 && server.requests > 0.0 => {
+                // `sent` assumes evenly spread responses, so it misses part of a burst just before a scrape.
+                let has_burst = (sent.requests..=server.requests).contains(&client.requests);
+                let sent = if has_burst { client } else { sent };
+                times = self.split_service_time(sent, server);
+                // The window may include faster requests from before and after the period.
+                let slowdown = (service * sent.requests / sent.service_seconds).max(1.0);
+                let audit = max_audit_delay(&self.counters, sent.requests) * slowdown;
+                times.fit(service);
+                self.add_stages(&mut times, server, audit, client.requests);
+                let cpu_wait = self.split_outside_time(&mut times, series);
+                self.cpu_wait += cpu_wait * client.requests;
+            }
+            _ => {
+                let ambiguity = self.explain_missing_server_time(key, client);
+                self.leave_unattributed(&mut times, service, ambiguity);
+            }
+        }
+        times
+    }
+
+    /// Returns why the servers have no duration that can be compared with a series.
+    fn explain_missing_server_time(
+        &self,
+        key: Option<&RequestKey>,
+        client: &ClientTotals,
+    ) -> Ambiguity {
+        let servers = &self.window.servers;
+        let served = 0.0;
+        let is_mostly_rejected = client.unhandled(served) > client.requests / 2.0;
+        match key {
+            _ if servers.instances.is_empty() => Ambiguity::NoMetrics,
+            Some(_) if is_mostly_rejected => Ambiguity::RejectedRequests,
+            Some(key) if server_time::is_timed(key) && !is_aggregated(key, servers) => {
+                Ambiguity::UncountedRequests
+            }
+            _ => Ambiguity::UntimedRequests,
+        }
     }
 
     /// Returns the key under which the servers counted requests. The name of a series does not show whether a PATCH is an apply.
@@ -319,15 +339,16 @@ impl<'a> Breakdown<'a> {
         let tolerance = expected * COUNT_TOLERANCE + COUNT_SLACK;
         let missing = expected - server.requests;
         let service = sent.service_seconds / sent.requests;
+        let has_foreign_requests = missing < -tolerance;
         // The share of the servers' time that belongs to the run. Within the tolerance, it favours the server's components.
-        let share = if missing < -tolerance || (0.0..=tolerance).contains(&missing) {
+        let share = if has_foreign_requests || (0.0..=tolerance).contains(&missing) {
             expected / server.requests
         } else {
             1.0
         };
         let mut times = server.times.scaled(share / sent.requests);
         let mut outside = (service - times.total()).max(0.0);
-        if missing < -tolerance {
+        if has_foreign_requests {
             // The run's requests may have been slower than those of other clients, up to the servers' whole time.
             let ambiguous = outside.min(server.times.total() * (1.0 - share) / sent.requests);
             self.leave_unattributed(&mut times, ambiguous, Ambiguity::ForeignRequests);
@@ -378,7 +399,9 @@ impl<'a> Breakdown<'a> {
         let fastest = quantile(FLOOR_QUANTILE);
         let boundary = fastest.midpoint(service_times.mean() / 1e9);
         let percentiles = (0..100).map(|percent| quantile((f64::from(percent) + 0.5) / 100.0));
+        // The share of the requests that were delayed.
         let share = percentiles.filter(|time| *time > boundary).count() as f64 / 100.0;
+        // The lower and the upper quartile of the delay of those requests.
         let [low, high] = [0.75, 0.25].map(|above| quantile(1.0 - share * above) - fastest);
         let is_constant = share >= MIN_DELAYED_SHARE
             && low >= high * MIN_QUARTILE_RATIO
@@ -406,6 +429,21 @@ impl<'a> Breakdown<'a> {
         }
     }
 
+    /// Returns true if a mean delay of `outside` seconds affected nearly all requests, or if responses kept arriving. A pause
+    /// of the server does neither.
+    fn is_delay_persistent(&self, service_times: &TimeHistogram, outside: f64) -> bool {
+        let quantile = |q| service_times.quantile(q).unwrap_or(0) as f64 / 1e9;
+        let gap = self
+            .load
+            .max_metric(metric::LONGEST_GAP)
+            .unwrap_or(f64::INFINITY);
+        // While one of several servers hangs, the others keep the gaps short.
+        let may_have_hung =
+            self.window.servers.instances.len() > 1 && quantile(1.0) >= MIN_HANG_TIME;
+        let is_steady = gap <= outside * MAX_STEADY_GAP_RATIO && !may_have_hung;
+        quantile(0.1) >= outside * MIN_UNIFORM_RATIO || is_steady
+    }
+
     /// Decides how much of the time outside the server's timer is really `network`. The timer starts only once the server
     /// has a CPU to read the request, so the wait of a starved or paused server is outside it too. Returns the wait
     /// for a CPU.
@@ -423,6 +461,7 @@ impl<'a> Breakdown<'a> {
             return wait;
         }
         let pressure = self.window.strongest(Pressure::from_instance);
+        // The time that even the fastest requests needed may be the network. Only the time above it can be a wait for a CPU.
         let mut floor = quantile(FLOOR_QUANTILE);
         if !is_direct {
             floor += self.partial_delay(&service_times);
@@ -435,26 +474,17 @@ impl<'a> Breakdown<'a> {
             Some(_) if is_direct => f64::INFINITY,
             _ => pressure.map_or(0.0, Pressure::max_delay),
         };
-        let possible = times.take(Component::Network, variable.min(max_wait));
+        let possible_wait = times.take(Component::Network, variable.min(max_wait));
         let cpu_wait = match is_direct {
-            true => possible,
-            false => possible.min(self.max_explained_wait(times)),
+            true => possible_wait,
+            false => possible_wait.min(self.max_explained_wait(times)),
         };
         times.add(Component::ApiServer, cpu_wait);
-        self.leave_unattributed(times, possible - cpu_wait, Ambiguity::WeakPressure);
-        let gap = self
-            .load
-            .max_metric(metric::LONGEST_GAP)
-            .unwrap_or(f64::INFINITY);
-        // While one of several servers hangs, the others keep the gaps short.
-        let may_have_hung =
-            self.window.servers.instances.len() > 1 && quantile(1.0) >= MIN_HANG_TIME;
-        let is_steady = gap <= outside * MAX_STEADY_GAP_RATIO && !may_have_hung;
-        let is_persistent = quantile(0.1) >= outside * MIN_UNIFORM_RATIO || is_steady;
-        if is_persistent && !self.is_generator_busy() {
+        self.leave_unattributed(times, possible_wait - cpu_wait, Ambiguity::WeakPressure);
+        if self.is_delay_persistent(&service_times, outside) && !self.is_generator_busy() {
             return cpu_wait;
         }
-        let intermittent = times.take(Component::Network, variable - possible);
+        let intermittent = times.take(Component::Network, variable - possible_wait);
         if is_direct && !self.is_generator_busy() {
             times.add(Component::ApiServer, intermittent);
         } else {

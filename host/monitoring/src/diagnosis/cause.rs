@@ -1,4 +1,7 @@
 //! Compares a breakdown with its baseline, and names the cause if one component explains the difference.
+//!
+//! A [`Breakdown`] splits the mean response time of a load into components, such as the network or etcd. The *added* latency
+//! is the difference from the baseline's breakdown, or the whole latency if there is no baseline.
 
 use kperf_engine::phase_result::counter;
 use kperf_formats::latency_component::Component;
@@ -37,8 +40,11 @@ pub(super) enum ClientWait {
     SlowResponses,
     /// Requests waited for a `Retry-After` delay or a new connection.
     Failures,
+    /// Requests waited for a renewal of the credentials.
     Credentials,
+    /// Requests waited for an HTTP/2 stream.
     Streams,
+    /// Requests waited for an idle client.
     Clients,
     /// The actions of a bulk operation waited at its limit on concurrent actions.
     InFlightLimit,
@@ -60,7 +66,8 @@ impl<'a> Diagnosis<'a> {
         let mut added_stages = measured.stages.clone();
         let mut added = measured.times.clone();
         if let Some(baseline) = baseline.filter(|_| measured.client.requests > 0.0) {
-            // A component that could not be measured has not become faster.
+            // A component that could not be measured has not become faster, so its baseline is subtracted from the
+            // unattributed time instead.
             let is_unattributed = measured.times.iter().all(|(component, _)| {
                 matches!(component, Component::Client | Component::Unattributed)
             });
@@ -84,6 +91,7 @@ impl<'a> Diagnosis<'a> {
             baseline,
             added,
             added_stages,
+            // A placeholder: the classification needs the other fields.
             client_wait: ClientWait::Clients,
         };
         diagnosis.client_wait = diagnosis.classify_client_wait();
@@ -96,7 +104,7 @@ impl<'a> Diagnosis<'a> {
         let (component, seconds) = candidates.ranked().first().copied()?;
         // Time that was unattributed only in the baseline may have been in this component all along.
         let reattributed = (-self.added.get(Component::Unattributed)).max(0.0);
-        let share =
+        let certain_share =
             (seconds - self.max_call_wait(component) - reattributed) / candidates.positive_total();
         let is_nameable = match component {
             Component::Unattributed => false,
@@ -105,8 +113,11 @@ impl<'a> Diagnosis<'a> {
         };
         let share_of_all = self.added.get(component) / self.added.positive_total();
         // A restart resets the server's metrics, and is an explanation of its own.
-        (self.has_grown() && is_nameable && share >= MIN_CAUSE_SHARE && !self.has_restarted())
-            .then_some((component, share_of_all))
+        (self.has_grown()
+            && is_nameable
+            && certain_share >= MIN_CAUSE_SHARE
+            && !self.has_restarted())
+        .then_some((component, share_of_all))
     }
 
     pub fn is_generator_limited(&self) -> bool {
@@ -187,21 +198,22 @@ impl<'a> Diagnosis<'a> {
         (mean(self.measured) - self.baseline.map_or(0.0, mean)).max(0.0)
     }
 
+    /// Returns the first reason that applies. A measured wait applies if it explains half of the added `client` time.
     fn classify_client_wait(&self) -> ClientWait {
         let load = self.measured.load;
-        let half = self.added.get(Component::Client) / 2.0;
+        let half_of_wait = self.added.get(Component::Client) / 2.0;
         let is_bulk = load.phases.iter().all(|phase| phase.is_bulk());
-        if self.added_mean(metric::SEND_LAG_MEAN) >= half {
+        if self.added_mean(metric::SEND_LAG_MEAN) >= half_of_wait {
             ClientWait::SendLag
         } else if self.are_responses_slow() {
             ClientWait::SlowResponses
-        } else if self.added_mean(metric::STREAM_WAIT_MEAN) >= half {
+        } else if self.added_mean(metric::STREAM_WAIT_MEAN) >= half_of_wait {
             ClientWait::Streams
         } else if is_bulk && load.counter(counter::LATE) > load.counter(counter::FEED_STARVED) {
             ClientWait::InFlightLimit
         } else if is_bulk || self.measured.is_generator_busy() {
             ClientWait::SendLag
-        } else if self.max_credential_wait() > half.max(0.0) {
+        } else if self.max_credential_wait() > half_of_wait.max(0.0) {
             ClientWait::Credentials
         } else if load.counter(counter::RETRIES) + load.counter(counter::REDIALS) > 0.0 {
             ClientWait::Failures

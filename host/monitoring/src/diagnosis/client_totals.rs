@@ -1,4 +1,4 @@
-//! The client's side of a breakdown: the requests that were sent, and their times.
+//! The client's side of a latency breakdown: the requests that were sent, and their times.
 
 use std::collections::BTreeMap;
 
@@ -50,8 +50,9 @@ impl ClientTotals {
         }
     }
 
-    /// Returns the number of requests that did not reach a handler, given that the server timed `served` requests. A 403
-    /// is attributed to the authoriser only as far as the server's count lacks it.
+    /// Returns the number of requests that did not reach a handler, given that the server timed `served` requests. The server
+    /// does not time a 403 from the authoriser, but it does time one from admission. Responses with 403 therefore count only
+    /// up to the number of requests that `served` lacks.
     pub(super) fn unhandled(&self, served: f64) -> f64 {
         let uncounted = self.requests + self.extra_pages - self.rejected - served;
         self.rejected + uncounted.min(self.forbidden).max(0.0)

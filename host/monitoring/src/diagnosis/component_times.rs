@@ -80,6 +80,7 @@ impl<K: Copy + Ord> Times<K> {
         }
         let mut surplus = total - seconds;
         let mut ranked = self.ranked();
+        // `false` sorts first, so the matching components move to the front. The others stay in descending order.
         ranked.sort_by_key(|(_, time)| (time - surplus).abs() > surplus * MATCH_TOLERANCE);
         for (component, _) in ranked {
             surplus -= self.take(component, surplus);

@@ -19,6 +19,7 @@ use super::{
 const MIN_LISTED_SHARE: f64 = 0.05;
 /// The net growth stands for the sum of all increases if it is at least this fraction of the sum.
 const MIN_NET_RATIO: f64 = 0.995;
+const MAX_NAMED_WEBHOOKS: usize = 3;
 
 impl Diagnosis<'_> {
     /// Returns, for example, "+3.1s per request: APF queue 2.9s (94%), API server 200ms (6%)".
@@ -84,6 +85,7 @@ impl Diagnosis<'_> {
         }
         let calls =
             |times: &ComponentTimes| times.get(Component::Etcd) + times.get(Component::Webhook);
+        // `candidates` omits the part of these calls that may be a wait for a CPU.
         let call_wait = calls(&self.added) - calls(&self.candidates());
         if self.has_grown() && call_wait >= self.added.positive_total() * MIN_CONTRIBUTOR_SHARE {
             text.push_str(". The time in etcd or webhooks includes the server's wait for a CPU");
@@ -239,6 +241,7 @@ impl Diagnosis<'_> {
         for (key, waits) in &measured.counters.waits {
             levels.entry(&key.priority_level).or_default().add(waits);
         }
+        // The metrics include other clients, so name a level only if no other level can account for half of the load's wait.
         levels
             .retain(|_, waits| waits.sum() >= own_seconds / 2.0 && waits.count() >= requests / 2.0);
         let (Some((level, _)), None) = (levels.pop_first(), levels.pop_first()) else {
@@ -313,19 +316,22 @@ impl Diagnosis<'_> {
             .iter()
             .map(|(_, growth)| *growth)
             .fold(f64::MIN, f64::max);
+        // At least half of the largest growth. The `min` keeps the largest if all growths are negative.
         let slowest = growths
             .iter()
             .filter(|(_, growth)| *growth >= largest.min(largest / 2.0));
-        let names = slowest.take(3).map(|(key, _)| match &*key.kind {
-            "conversion" => format!("the conversion webhook of `{}`", line(&key.webhook)),
-            _ if self.measured.counters.failed_open.get(key) > Some(&0.0) => {
-                format!(
-                    "the admission webhook `{}` (failed open)",
-                    line(&key.webhook)
-                )
-            }
-            _ => format!("the admission webhook `{}`", line(&key.webhook)),
-        });
+        let names = slowest
+            .take(MAX_NAMED_WEBHOOKS)
+            .map(|(key, _)| match &*key.kind {
+                "conversion" => format!("the conversion webhook of `{}`", line(&key.webhook)),
+                _ if self.measured.counters.failed_open.get(key) > Some(&0.0) => {
+                    format!(
+                        "the admission webhook `{}` (failed open)",
+                        line(&key.webhook)
+                    )
+                }
+                _ => format!("the admission webhook `{}`", line(&key.webhook)),
+            });
         let names = names.reduce(|names, name| format!("{names} and {name}"));
         names.unwrap_or_else(|| "a webhook".to_owned())
     }

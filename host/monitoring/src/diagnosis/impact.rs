@@ -32,8 +32,10 @@ const MIN_PAUSE: f64 = 0.75;
 const MIN_ERROR_RATIO: f64 = 0.001;
 const MIN_ERROR_Z_SCORE: f64 = 2.0;
 /// A load with a low rate has too few requests for that test. This many failures, and this rise of the ratio, suffice.
-const CLEAR_ERROR_RISE: (u64, f64) = (3, 0.04);
-/// The end of a period may overtake this fraction of its requests, or `MIN_NEVER_SENT` requests, on a busy machine.
+const MIN_CLEAR_FAILURES: u64 = 3;
+const MIN_CLEAR_ERROR_RISE: f64 = 0.04;
+/// On a busy machine, a period may end before its last requests are sent. Unsent requests count as errors only above this
+/// fraction, and above `MIN_NEVER_SENT`.
 const MIN_NEVER_SENT_RATIO: f64 = 0.02;
 const MIN_NEVER_SENT: f64 = 2.0;
 /// Think times make the baseline of a workflow long, so its tail starts at the latest at this multiple of the baseline's p99,
@@ -117,6 +119,7 @@ impl SlowWorkflow {
     }
 }
 
+/// Returns the latency from which a request counts as being in the tail.
 fn tail_start(baseline_p99: f64) -> f64 {
     (baseline_p99 * MIN_TAIL_FACTOR).max(baseline_p99 + MIN_TAIL_RISE)
 }
@@ -171,6 +174,11 @@ impl RequestStats {
         Some(self.response_times.quantile(q)? as f64 / 1e9)
     }
 
+    /// Returns NaN without responses, so that every comparison with the quantile is false.
+    fn quantile_or_nan(&self, q: f64) -> f64 {
+        self.quantile(q).unwrap_or(f64::NAN)
+    }
+
     fn error_ratio(&self) -> f64 {
         let scheduled = (self.scheduled as f64).max(1.0);
         let tolerated = (scheduled * MIN_NEVER_SENT_RATIO).max(MIN_NEVER_SENT);
@@ -186,6 +194,7 @@ pub struct Impact {
     /// The statistics that worsened, as the plugin interface names them. With `workflow`, the latencies of both periods are
     /// those of a workflow's iterations.
     pub worsened: Vec<&'static str>,
+    /// False if the load generator may have caused the degradation, or may have hidden one.
     pub is_valid: bool,
 }
 
@@ -193,38 +202,14 @@ impl Impact {
     pub fn new(period: &Period<'_>, baseline_period: &Period<'_>) -> Self {
         let mut measured = RequestStats::from_load(&period.load);
         let mut baseline = RequestStats::from_load(&baseline_period.load);
-        // A comparison with a missing value is false.
-        let now = |q| measured.quantile(q).unwrap_or(f64::NAN);
-        let before = |q| baseline.quantile(q).unwrap_or(f64::NAN);
-        let tail = tail_start(before(0.99));
-        let is_in_tail = |q| now(q) >= tail;
-        let tail_seconds = period.p99s.iter().filter(|p99| **p99 >= tail).count() as f64;
-        let is_tail_recurring = is_in_tail(0.99)
-            && tail_seconds
-                >= (period.p99s.len() as f64 * MIN_TAIL_SECONDS_RATIO).max(MIN_TAIL_SECONDS);
-        let is_p50_higher = P50_RISES
-            .iter()
-            .any(|(factor, rise)| now(0.5) > (before(0.5) * factor).max(before(0.5) + rise));
-        let usual_medians = without_stall(&baseline_period.medians, tail_start(before(0.5)));
-        let is_significant = mann_whitney_z(&usual_medians, &period.medians) > MIN_Z_SCORE;
-        let gaps = measured.max_gap.zip(baseline.max_gap);
         let checks = [
-            ("p50", is_p50_higher && (is_significant || is_in_tail(0.5))),
             (
-                "p99",
-                is_in_tail(1.0 - MIN_TAIL_RATIO)
-                    || is_tail_recurring
-                    || is_pause(now(0.99), before(0.99)),
+                "p50",
+                has_worse_p50(period, baseline_period, &measured, &baseline),
             ),
-            (
-                "errors",
-                measured.error_ratio() > (baseline.error_ratio() * 2.0).max(MIN_ERROR_RATIO)
-                    && has_significantly_more_errors(&baseline, &measured),
-            ),
-            (
-                "gap",
-                gaps.is_some_and(|(now, before)| is_pause(now, before)),
-            ),
+            ("p99", has_worse_tail(period, &measured, &baseline)),
+            ("errors", has_more_errors(&measured, &baseline)),
+            ("gap", has_longer_gap(&measured, &baseline)),
         ];
         let worsened = checks.into_iter().filter(|(_, has_worsened)| *has_worsened);
         let mut worsened: Vec<_> = worsened.map(|(name, _)| name).collect();
@@ -261,6 +246,47 @@ impl Impact {
     }
 }
 
+fn has_worse_p50(
+    period: &Period<'_>,
+    baseline_period: &Period<'_>,
+    measured: &RequestStats,
+    baseline: &RequestStats,
+) -> bool {
+    let (now, before) = (measured.quantile_or_nan(0.5), baseline.quantile_or_nan(0.5));
+    let is_higher = P50_RISES
+        .iter()
+        .any(|(factor, rise)| now > (before * factor).max(before + rise));
+    let usual_medians = without_stall(&baseline_period.medians, tail_start(before));
+    let is_significant = mann_whitney_z(&usual_medians, &period.medians) > MIN_Z_SCORE;
+    let is_in_tail = now >= tail_start(baseline.quantile_or_nan(0.99));
+    is_higher && (is_significant || is_in_tail)
+}
+
+fn has_worse_tail(period: &Period<'_>, measured: &RequestStats, baseline: &RequestStats) -> bool {
+    let (now, before) = (
+        measured.quantile_or_nan(0.99),
+        baseline.quantile_or_nan(0.99),
+    );
+    let tail = tail_start(before);
+    let has_many_slow_requests = measured.quantile_or_nan(1.0 - MIN_TAIL_RATIO) >= tail;
+    let tail_seconds = period.p99s.iter().filter(|p99| **p99 >= tail).count() as f64;
+    let min_tail_seconds =
+        (period.p99s.len() as f64 * MIN_TAIL_SECONDS_RATIO).max(MIN_TAIL_SECONDS);
+    let is_recurring = now >= tail && tail_seconds >= min_tail_seconds;
+    has_many_slow_requests || is_recurring || is_pause(now, before)
+}
+
+fn has_more_errors(measured: &RequestStats, baseline: &RequestStats) -> bool {
+    measured.error_ratio() > (baseline.error_ratio() * 2.0).max(MIN_ERROR_RATIO)
+        && has_significantly_more_errors(baseline, measured)
+}
+
+/// Compares the longest times without a response.
+fn has_longer_gap(measured: &RequestStats, baseline: &RequestStats) -> bool {
+    let gaps = measured.max_gap.zip(baseline.max_gap);
+    gaps.is_some_and(|(now, before)| is_pause(now, before))
+}
+
 /// Omits the medians above `limit` if they are consecutive, so that a stall in the baseline cannot hide a slowdown.
 fn without_stall(medians: &[f64], limit: f64) -> Vec<f64> {
     let stretches = medians.chunk_by(|a, b| (*a > limit) == (*b > limit));
@@ -278,9 +304,9 @@ fn has_significantly_more_errors(before: &RequestStats, after: &RequestStats) ->
     let [n, m] = [before, after].map(|stats| (stats.scheduled as f64).max(1.0));
     let pooled = (before.error_ratio() * n + after.error_ratio() * m) / (n + m);
     let std_error = (pooled * (1.0 - pooled) * (1.0 / n + 1.0 / m)).sqrt();
-    let (rise, (min_failures, min_rise)) =
-        (after.error_ratio() - before.error_ratio(), CLEAR_ERROR_RISE);
-    rise > MIN_ERROR_Z_SCORE * std_error || after.failed >= min_failures && rise >= min_rise
+    let rise = after.error_ratio() - before.error_ratio();
+    let is_clear_rise = after.failed >= MIN_CLEAR_FAILURES && rise >= MIN_CLEAR_ERROR_RISE;
+    rise > MIN_ERROR_Z_SCORE * std_error || is_clear_rise
 }
 
 /// Returns the z-score of the Mann-Whitney U test. It is positive if `after` tends to be larger than `before`.

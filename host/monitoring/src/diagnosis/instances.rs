@@ -41,12 +41,20 @@ struct Durations {
     fastest: f64,
 }
 
+/// The requests of the load that one instance served.
+#[derive(Default)]
+struct ServedTotals {
+    requests: f64,
+    seconds: f64,
+    /// The time that the fastest instance would have needed.
+    fastest_seconds: f64,
+}
+
 impl Breakdown<'_> {
     /// Returns the durations of each instance that served a part of the load.
     fn instance_durations(&self) -> BTreeMap<&str, Durations> {
         let instances = &self.window.servers.instances;
-        // The number of requests, their seconds, and the seconds that the fastest instance would have needed.
-        let mut sums = BTreeMap::<&str, (f64, f64, f64)>::new();
+        let mut sums = BTreeMap::<&str, ServedTotals>::new();
         for key in self
             .load
             .keys()
@@ -63,6 +71,7 @@ impl Breakdown<'_> {
             let total: f64 = latencies.iter().map(Buckets::count).sum();
             let is_comparable =
                 self.has_same_requests_everywhere(key) && !self.is_skewed_by_other_clients(key);
+            // Infinite if no instance is comparable, so that each instance is its own reference below.
             let fastest = (latencies.iter())
                 .filter(|latency| is_comparable && latency.count() >= total * MIN_REFERENCE_RATIO)
                 .filter_map(Buckets::mean)
@@ -70,14 +79,17 @@ impl Breakdown<'_> {
             for (instance, latency) in instances.iter().zip(&latencies) {
                 if latency.count() > total * MIN_SERVED_RATIO {
                     let sum = sums.entry(&instance.instance).or_default();
-                    sum.0 += latency.count();
-                    sum.1 += latency.sum();
-                    sum.2 += latency.sum().min(fastest * latency.count());
+                    sum.requests += latency.count();
+                    sum.seconds += latency.sum();
+                    sum.fastest_seconds += latency.sum().min(fastest * latency.count());
                 }
             }
         }
-        let means = sums.into_iter().map(|(name, (requests, own, fastest))| {
-            let (own, fastest) = (own / requests, fastest / requests);
+        let means = sums.into_iter().map(|(name, sum)| {
+            let (own, fastest) = (
+                sum.seconds / sum.requests,
+                sum.fastest_seconds / sum.requests,
+            );
             (name, Durations { own, fastest })
         });
         means.collect()
@@ -178,6 +190,8 @@ impl Diagnosis<'_> {
         pauses.collect()
     }
 
+    /// Returns the name and the symptom of each slow, saturated or unresponsive instance. The list is empty unless the latency
+    /// has grown and another instance was healthy.
     fn slow_instances(&self) -> Vec<(&str, String)> {
         let durations = self.measured.instance_durations();
         let before = self
@@ -260,6 +274,7 @@ impl Diagnosis<'_> {
         names.map(String::as_str).collect()
     }
 
+    /// Returns true if the components together have a relevant share of the added latency.
     fn have_contributed(&self, components: [Component; 3]) -> bool {
         let seconds: f64 = components
             .iter()

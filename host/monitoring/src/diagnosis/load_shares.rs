@@ -71,6 +71,7 @@ impl<'a> LoadShares<'a> {
                 .map(|instance| served(instance, &key));
             let served: Vec<_> = served.collect();
             let counted: f64 = served.iter().map(RequestStats::count).sum();
+            // Scale the counts down to the load's own responses if other clients sent such requests too.
             let own_ratio = responses / counted.max(responses);
             for (instance, served) in instances.iter_mut().zip(&served) {
                 instance.requests += served.count() * own_ratio;
@@ -136,6 +137,7 @@ impl<'a> LoadShares<'a> {
             .map(|instance| instance.requests / total);
         let shares: Vec<_> = shares.collect();
         let equal = 1.0 / shares.len() as f64;
+        // The standard deviation of a share if each request goes to a random server.
         let sigma = (equal * (1.0 - equal) / total).sqrt();
         let max_deviation = (equal * MIN_IMBALANCE).max(sigma * MIN_IMBALANCE_SIGMAS);
         let is_uneven = (shares.iter()).any(|share| (share - equal).abs() > max_deviation);
@@ -152,7 +154,7 @@ impl<'a> LoadShares<'a> {
         }
         let names = self.instances.iter().map(|instance| instance.name);
         let shares = names.zip(self.uneven_shares()?);
-        shares.min_by(|a, b| a.1.total_cmp(&b.1))
+        shares.min_by(|(_, a), (_, b)| a.total_cmp(b))
     }
 
     pub(crate) fn imbalance_finding(&self) -> Option<Finding> {
@@ -169,7 +171,7 @@ impl<'a> LoadShares<'a> {
             let reason = "like client-go, a benchmark changes its objects over one connection";
             return Some(Finding::info(code, format!("{problem}; {reason}")));
         }
-        // The remainder of fewer connections leaves one server with much more than the others.
+        // Fewer connections may not divide evenly enough: with 4 connections to 3 servers, one server gets half of the load.
         let min_connections = 3 * count;
         let remedy = if self
             .load

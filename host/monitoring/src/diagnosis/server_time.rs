@@ -6,6 +6,9 @@
 //!
 //! The etcd time of a streamed list (Kubernetes 1.37 and later) includes decoding. Before 1.30, the wait for the watch
 //! cache has no metric, and counts as `apiserver`.
+//!
+//! The SLI duration is `apiserver_request_sli_duration_seconds`. All time starts as `apiserver`, the *remainder*, from which
+//! each step moves a part to another component. The *users* of an operation are the request types that may have caused it.
 
 use std::collections::BTreeMap;
 
@@ -55,6 +58,9 @@ pub(super) struct ServerTime {
 
 pub(super) type ServerTimes = BTreeMap<RequestKey, ServerTime>;
 
+/// The result of [`delay_seconds`] for each request type.
+type Delays<'a> = BTreeMap<&'a RequestKey, Option<f64>>;
+
 /// Returns true if the server's duration of the request type is comparable to its latency.
 pub(super) fn is_timed(key: &RequestKey) -> bool {
     !matches!(&*key.verb, "WATCH" | "CONNECT") && !key.resource.is_empty()
@@ -69,7 +75,8 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
         let duration = stats.merged_latency();
         let mut times = ComponentTimes::default();
         times.add(Component::ApiServer, duration.sum());
-        // These metrics appear with their first use, so a server with storage metrics has measured all three.
+        // An entry of 0 marks a component as measured. The metrics of these components appear only with their first use, so
+        // the storage metrics stand for all three.
         if !counters.etcd.is_empty() {
             for component in [Component::ApfQueue, Component::Webhook, Component::Etcd] {
                 times.add(component, 0.0);
@@ -80,6 +87,33 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
         delays.insert(key, delay_seconds(stats, &duration));
     }
     let all_seconds: f64 = by_type.values().map(|time| time.times.total()).sum();
+    attribute_admission(&mut by_type, counters, &delays);
+    for (key, time) in &mut by_type {
+        let seconds = match delays.get(key).copied().flatten() {
+            Some(delay) => (delay - time.times.get(Component::Webhook)).min(queue_seconds),
+            None => queue_seconds * time.times.total() / all_seconds,
+        };
+        time.attribute(Component::ApfQueue, seconds);
+    }
+    attribute_storage(&mut by_type, counters);
+    let webhooks = counters.webhooks.iter();
+    for (conversion, calls) in webhooks.filter(|(key, _)| key.kind == "conversion") {
+        let is_user = |key: &RequestKey| stored_resource(key) == conversion.webhook;
+        let remainder = |_: &RequestKey, time: &ServerTime| time.times.get(Component::ApiServer);
+        share_by_weight(&mut by_type, calls.sum(), is_user, remainder);
+    }
+    // This comes last, because a watch cache may also be waiting for a conversion.
+    for (resource, waits) in &counters.cache_waits {
+        share_calls(&mut by_type, resource, &["LIST", "GET"], waits);
+    }
+    for (stage, calls) in Stage::timers(counters) {
+        share_stage(&mut by_type, stage, calls);
+    }
+    by_type
+}
+
+/// Divides the time in admission webhooks among the request types, in proportion to their delays.
+fn attribute_admission(by_type: &mut ServerTimes, counters: &Counters, delays: &Delays<'_>) {
     // Without the SLI duration, any request type may have waited, in proportion to its duration.
     let weight = |key: &RequestKey, time: &ServerTime| {
         let delay = delays.get(key).copied().flatten();
@@ -105,6 +139,7 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
             let (callers, others): (Vec<_>, Vec<_>) =
                 users.partition(|(key, time)| may_have_called(key, time));
             let explained: f64 = callers.iter().map(|(key, time)| weight(key, time)).sum();
+            // The fast types get a share too if the likely callers explain less than half of the time.
             let others = others.into_iter().filter(|_| explained < seconds / 2.0);
             let users: Vec<_> = callers
                 .into_iter()
@@ -114,31 +149,9 @@ pub(super) fn split(counters: &Counters) -> ServerTimes {
             let weight = |key: &RequestKey, time: &ServerTime| {
                 weight(key, time) * operation_share(counters, key, operation)
             };
-            share_by_weight(&mut by_type, seconds, |key| users.contains(key), weight);
+            share_by_weight(by_type, seconds, |key| users.contains(key), weight);
         }
     }
-    for (key, time) in &mut by_type {
-        let seconds = match delays.get(key).copied().flatten() {
-            Some(delay) => (delay - time.times.get(Component::Webhook)).min(queue_seconds),
-            None => queue_seconds * time.times.total() / all_seconds,
-        };
-        time.attribute(Component::ApfQueue, seconds);
-    }
-    attribute_storage(&mut by_type, counters);
-    let webhooks = counters.webhooks.iter();
-    for (conversion, calls) in webhooks.filter(|(key, _)| key.kind == "conversion") {
-        let is_user = |key: &RequestKey| stored_resource(key) == conversion.webhook;
-        let remainder = |_: &RequestKey, time: &ServerTime| time.times.get(Component::ApiServer);
-        share_by_weight(&mut by_type, calls.sum(), is_user, remainder);
-    }
-    // This comes last, because a watch cache may also be waiting for a conversion.
-    for (resource, waits) in &counters.cache_waits {
-        share_calls(&mut by_type, resource, &["LIST", "GET"], waits);
-    }
-    for (stage, calls) in Stage::timers(counters) {
-        share_stage(&mut by_type, stage, calls);
-    }
-    by_type
 }
 
 /// Returns the share of a request type that may have caused an admission operation. The status of an apply shows whether it

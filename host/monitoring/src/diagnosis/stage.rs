@@ -82,6 +82,7 @@ pub(super) fn max_audit_delay(counters: &Counters, requests: f64) -> f64 {
     let timed = filters.map(|stage| stage.seconds(counters)).into_iter();
     let timed = timed.chain(counters.webhooks.values().map(Buckets::sum));
     let untimed = posts.clone().map(Buckets::sum).sum::<f64>() - timed.sum::<f64>();
+    // A destination with at least half as many POSTs as there were events may be the audit webhook.
     let sinks = posts.filter(|calls| calls.count() >= counters.audit_events / 2.0);
     let call = sinks.filter_map(Buckets::mean).fold(0.0, f64::max);
     call.min(untimed / requests).max(first_event.unwrap_or(0.0))
