@@ -81,6 +81,7 @@ impl MetricsBuilder {
         let Some(merged) = merged else { return };
         let one_percent = served.max(merged.count()) / 100.0;
         if merged.count() > one_percent {
+            // For example, if 5% of the requests waited, the p99 of all requests is the p80 of the waits.
             self.add_quantile(name, &merged, 1.0 - one_percent / merged.count(), &[]);
         } else {
             self.add(name, 0.0, "seconds", &[]);
@@ -332,7 +333,7 @@ fn add_webhooks(counters: &Counters, metrics: &mut MetricsBuilder) {
         );
         candidate.0
     });
-    // The boundaries of its bucket follow the quantile.
+    // The first metric of a candidate is its p99, and the others are the boundaries of its bucket. An empty candidate loses.
     let p99 = |candidate: &[report::Metric]| candidate.first().map_or(-1.0, |p99| p99.value);
     let slower = candidates
         .into_iter()

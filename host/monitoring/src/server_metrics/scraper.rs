@@ -331,6 +331,7 @@ async fn scrape_loop(
     observations.started = Some(SystemTime::now());
     let mut last = observations.before.clone();
     let mut scheduled = tokio::time::Instant::now();
+    // The finished observations of `FinishProvisionally`, until `Resume` discards them.
     let mut provisional = None;
     let timeout = loop {
         // `None` if adding the interval overflows.
@@ -349,9 +350,9 @@ async fn scrape_loop(
             biased;
             command = commands.recv() => match command {
                 Some(ObserverCommand::Finish(timeout)) => break timeout,
-                Some(ObserverCommand::ResetBaseline { deadline: by, done: _done }) => {
+                Some(ObserverCommand::ResetBaseline { deadline, done: _done }) => {
                     let scrape = scraper.scrape().await;
-                    if observations.replace_baseline(&scrape, by) {
+                    if observations.replace_baseline(&scrape, deadline) {
                         started = Instant::now();
                         scheduled = tokio::time::Instant::now();
                         last = scrape;
@@ -359,7 +360,7 @@ async fn scrape_loop(
                 }
                 Some(ObserverCommand::FinishProvisionally(_done)) => {
                     let copy = provisional.insert(observations.clone());
-                    add_last_scrape(&scraper, &last, started, copy,shutdown).await;
+                    add_last_scrape(&scraper, &last, started, copy, shutdown).await;
                 }
                 Some(ObserverCommand::Resume) => provisional = None,
                 // The observer was dropped.
@@ -423,6 +424,7 @@ fn push_interval(points: &mut Vec<Vec<Point>>, next: Vec<Point>) {
             let end = point.offset.as_secs_f64();
             (end - point.elapsed.as_secs_f64(), end)
         }
+        // An infinite span keeps the interval from being merged.
         _ => (f64::NEG_INFINITY, f64::INFINITY),
     };
     time_series::limit_points(points, span, |previous, interval| {

@@ -131,6 +131,7 @@ impl Client {
         Ok(client)
     }
 
+    /// Sends an instant query. `name` identifies it in error messages.
     pub(super) async fn query(
         &self,
         name: &str,
@@ -291,6 +292,7 @@ impl Client {
             let is_invalid_query = kind == "bad_data" || status == StatusCode::BAD_REQUEST;
             return Err(rejected(format!("{kind}: {error}"), is_invalid_query));
         }
+        // A result that is not numeric is the fault of the query.
         let response = parse_response(&json).map_err(|reason| rejected(reason, true))?;
         let mut warnings = response.warnings.iter();
         match warnings.find(|warning| !warning.starts_with(ANNOTATION_PREFIX)) {

@@ -20,8 +20,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Maximum number of series per query in the report. Thresholds are evaluated on all series.
 const MAX_SERIES: usize = 100;
-/// Maximum number of series whose points are in the report: per query, and in total if that leaves one per query.
+/// Maximum number of series per query whose points are in the report.
 const MAX_PLOTTED_PER_QUERY: usize = 8;
+/// The same maximum for all queries together. Each range query may plot one series even beyond it.
 const MAX_PLOTTED: usize = 100;
 /// Prometheus rejects range queries with more points.
 const MAX_POINTS: u32 = 10_000;
@@ -148,6 +149,7 @@ impl QueryResults {
                     }
                 });
                 if let Some(worst) = worst {
+                    // Move it to the front, and keep the order of the others.
                     series[..=worst].rotate_right(1);
                 }
             }

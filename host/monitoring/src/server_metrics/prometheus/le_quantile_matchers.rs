@@ -47,6 +47,7 @@ impl Client {
     }
 }
 
+/// For example, `m{le="1"}` gives the replacement `le=~"1|1[.]0"` and the missed series `m{le=~"1[.]0"}`.
 fn find_matchers(expression: &str) -> Vec<Matcher> {
     let tokens = tokenise(expression);
     let mut matchers = Vec::new();
