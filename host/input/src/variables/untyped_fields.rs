@@ -1,4 +1,6 @@
 //! Warns about a variable that fills a field of unknown type, if the parsed value is not what the user has typed.
+//!
+//! For example, the text `1.30` is parsed as the number 1.3. Without a type for the field, it is unknown which one is meant.
 
 use std::{cell::RefCell, collections::BTreeMap};
 
@@ -70,7 +72,7 @@ impl CommonKeys {
     }
 }
 
-/// Returns the first field that each of the `values` fills, and for which `is_untyped` returns true.
+/// Maps the name of each variable in `values` to the first field that it fills, among the fields for which `is_untyped` is true.
 fn untyped_uses(
     document: &Value,
     values: &Map<String, Value>,
@@ -91,7 +93,7 @@ fn untyped_uses(
     uses.into_inner()
 }
 
-/// A quantity has the same value as a number and as a string.
+/// A Kubernetes quantity, such as `limits.cpu`, has the same value as a number and as a string.
 fn is_quantity(path: &[String]) -> bool {
     matches!(path, [.., parent, _] if ["limits", "requests", "hard"].contains(&parent.as_str()))
 }

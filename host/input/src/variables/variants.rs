@@ -40,10 +40,11 @@ impl Format<'_> {
         let mut variants = Vec::new();
         for (list, inherited) in &opt_in.variants {
             let entries = substituted[list].as_array().map_or(&[][..], Vec::as_slice);
-            reject_hidden_overrides((list, entries), inherited, source, overrides)
+            reject_hidden_overrides(list, entries, inherited, source, overrides)
                 .map_err(|message| document.problem(list, message))?;
             for (index, entry) in entries.iter().enumerate() {
-                // The plugin's schema rejects any other entry.
+                // Prefer the entry as written, so that its own variables apply. The plugin's schema rejects an entry that is
+                // not a mapping.
                 let Some(entry) = source.file[list][index].as_object().or(entry.as_object()) else {
                     continue;
                 };
@@ -82,7 +83,8 @@ impl Format<'_> {
     }
 }
 
-/// A manifest and its file replace each other.
+/// Copies the `keys` that the entry lacks from the top level of the file. The key of an inline manifest and the key of its
+/// file are alternatives, so an entry that has one of them inherits neither.
 fn inherit(
     mut entry: Map<String, Value>,
     file: &Value,
@@ -105,11 +107,13 @@ fn inherit(
 
 /// Rejects a flag that could have no effect, because every entry of the list has its own value.
 fn reject_hidden_overrides(
-    (list, entries): (&str, &[Value]),
+    list: &str,
+    entries: &[Value],
     inherited: &[String],
     source: &Source<'_>,
     overrides: &Overrides,
 ) -> Result<(), String> {
+    // For each override, the path at which an entry would hide it. A bare name that is no inherited key sets a variable.
     let paths = overrides.0.iter().filter_map(|item| match &*item.path {
         [parent, name] if parent == "variables" => Some(format!("variables.{name}")),
         [key, ..] if inherited.contains(key) && !source.variables.contains_key(key) => {
