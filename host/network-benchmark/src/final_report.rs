@@ -55,17 +55,17 @@ pub fn conclude(
             .iter()
             .map(|check| to_threshold(check, criteria.fail_on_inconclusive)),
     );
-    let failed = run.tasks.is_empty()
+    let lacks_samples = run.tasks.is_empty()
         || run
             .tasks
             .iter()
             .any(|task| task.state != net::TaskState::Done || task.error.is_some());
-    let is_incomplete = failed && run.end != net::RunEnd::Stopped;
+    let is_incomplete = lacks_samples && run.end != net::RunEnd::Stopped;
     let mut samples = summary
         .metrics
         .iter()
         .filter(|metric| metric.name == metric::NETWORK_SAMPLES);
-    let missing = if run.tasks.is_empty() || samples.any(|metric| metric.value < 1.0) {
+    let incomplete_reason = if run.tasks.is_empty() || samples.any(|metric| metric.value < 1.0) {
         "some worker pairs could not be measured"
     } else {
         "some samples are missing, but each worker pair was measured"
@@ -74,7 +74,7 @@ pub fn conclude(
     let inputs = ConclusionInputs {
         missing: match missing_program {
             Some(error) => Some(explain_missing_program(error, &summary)),
-            None => is_incomplete.then(|| missing.to_owned()),
+            None => is_incomplete.then(|| incomplete_reason.to_owned()),
         },
         has_leftovers,
         ..ConclusionInputs::default()
@@ -104,6 +104,7 @@ fn explain_missing_program(error: &net::ToolError, report: &report::Report) -> S
     format!("{}; {next_step}", error.message)
 }
 
+/// Moves the explanation of each tolerance from the findings to the row of its threshold, for the terminal summary.
 fn explain_tolerances(
     mut report: report::Report,
     checks: &[net::ToleranceCheck],

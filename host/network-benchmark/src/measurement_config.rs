@@ -261,10 +261,7 @@ impl Measurement {
                 "{flag}: the parameter is also set to a fixed value"
             );
             ensure!(!values.is_empty(), "{flag}: the parameter has no values");
-            if let Some(duplicate) = (1..values.len())
-                .filter_map(|end| values.get(..=end)?.split_last())
-                .find_map(|(last, before)| before.contains(last).then_some(last))
-            {
+            if let Some(duplicate) = first_duplicate(values) {
                 bail!("{flag}: duplicate value {duplicate}");
             }
             axes.push((parameter.clone(), values.clone()));
@@ -324,6 +321,11 @@ impl PreparedMeasurement {
             abort: never_abort(),
         }
     }
+}
+
+fn first_duplicate(values: &[Value]) -> Option<&Value> {
+    let mut indexed = values.iter().enumerate();
+    indexed.find_map(|(index, value)| values[..index].contains(value).then_some(value))
 }
 
 /// Merges objects recursively, and replaces all other values.

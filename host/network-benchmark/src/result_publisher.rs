@@ -75,9 +75,9 @@ impl ProgressStore {
         message: &str,
         results: Option<&[u8]>,
     ) -> Result<(), DeliverError> {
-        let mail = build_message(state, message);
+        let status = build_message(state, message);
         self.0
-            .deliver(ORCHESTRATOR_INDEX, REPORT_PARTS, mail, results)
+            .deliver(ORCHESTRATOR_INDEX, REPORT_PARTS, status, results)
             .await
     }
 }
@@ -98,8 +98,8 @@ async fn publish_updates(store: ProgressStore, mut receiver: watch::Receiver<Upd
             Update::None => {}
             Update::End => return,
             Update::Line(line) => {
-                let mail = build_message(PodState::Ready, &line);
-                match store.0.post_status(ORCHESTRATOR_INDEX, &mail).await {
+                let status = build_message(PodState::Ready, &line);
+                match store.0.post_status(ORCHESTRATOR_INDEX, &status).await {
                     Ok(()) => failed = false,
                     // The run does not depend on progress messages, so warn once and continue.
                     Err(error) if !failed => {

@@ -207,12 +207,14 @@ struct ActiveRun {
     journal: Journal,
     registry: WorkerRegistry,
     events: mpsc::UnboundedReceiver<Event>,
+    /// Ends the run, but waits for the running commands to stop.
     stop: Pin<Box<dyn Future<Output = ()> + Send>>,
+    /// Ends the run without waiting.
     abort: AbortFuture,
     /// Once set, all waits return immediately.
     is_aborted: bool,
     deadline: Instant,
-    /// Why the run ended. Changed once, if the run ends early.
+    /// Why the run ended. It is `Complete` while the run continues, and changes once if the run ends early.
     end: RunEnd,
     records: Vec<TaskRecord>,
     /// Tasks that were interrupted by the loss of a worker. Each is retried once.

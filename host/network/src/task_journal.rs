@@ -97,6 +97,12 @@ pub(crate) struct Journal {
     pub(crate) started_unix_ms: u64,
 }
 
+/// The values of a [`JournalEntry::Started`].
+struct ClockStart {
+    unix_ms: u64,
+    spent_ms: u64,
+}
+
 /// Opens the file and locks it for this process. Returns its complete lines.
 fn open_locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
     let file_error = |error: std::io::Error| NetworkError::file(path, error);
@@ -148,7 +154,6 @@ impl Journal {
             started_unix_ms: now_unix_ms,
         };
         let mut stored_identity = None;
-        // The time spent before the last start, and the timestamp of that start, both in milliseconds.
         let mut last_start = None;
         let mut last_unix_ms = 0;
         for (index, line) in text
@@ -168,7 +173,7 @@ impl Journal {
                 JournalEntry::Workers(workers) => journal.workers = Some(workers),
                 JournalEntry::State { unix_ms, .. } => last_unix_ms = unix_ms.max(last_unix_ms),
                 JournalEntry::Started { unix_ms, spent_ms } => {
-                    last_start = Some((spent_ms, unix_ms));
+                    last_start = Some(ClockStart { unix_ms, spent_ms });
                     last_unix_ms = unix_ms;
                 }
                 JournalEntry::Paused {} => last_start = None,
@@ -189,8 +194,8 @@ impl Journal {
         // count, because the orchestrator may not have been running.
         let spent_ms = last_start
             .filter(|_| journal.workers.is_some())
-            .map_or(0, |(before_ms, unix_ms)| {
-                before_ms.saturating_add(last_unix_ms - unix_ms)
+            .map_or(0, |start| {
+                start.spent_ms.saturating_add(last_unix_ms - start.unix_ms)
             });
         journal.started_unix_ms = now_unix_ms.saturating_sub(spent_ms);
         journal.write(&JournalEntry::Started {

@@ -280,6 +280,7 @@ async fn handle_orders(
     reports: mpsc::Sender<Report>,
 ) -> SessionEnd {
     let mut server: Option<Server> = None;
+    // The latest client, with the number of its task.
     let mut client: Option<(u64, Job)> = None;
     loop {
         let order = match orders.message().await {
@@ -382,6 +383,7 @@ fn server_ready(task: u64, error: Option<ToolError>) -> report::Report {
     })
 }
 
+/// `ordered` is true for the response to a `StopServer` order, and false if the server exited on its own.
 fn server_ended(task: u64, how: &str, ordered: bool) -> report::Report {
     report::Report::ServerEnded(ServerEnded {
         task,

@@ -97,6 +97,7 @@ impl ActiveRun {
                     );
                     self.stop_server(&mut task).await;
                     self.registry.release();
+                    // Pause before the retry, but still react to a stop or to a lost worker.
                     self.next_wakeup(Instant::now() + SERVICE_RETRY_DELAY).await;
                     return Ok(Some(task.record.key));
                 }
@@ -163,6 +164,7 @@ impl ActiveRun {
             .record_state(&task.record.key, task.record.state, unix_ms())
     }
 
+    /// The outer error, a failure of the journal, ends the run. The inner error ends only this task.
     async fn run_server_and_client(
         &mut self,
         task: &mut ActiveTask,
