@@ -58,7 +58,8 @@ impl Resolver<'_> {
         })
     }
 
-    /// `--speed` is short for `--set`, which turns a name that is not a key into a variable of another tool's templates.
+    /// `--speed N` means `--set speed=N`. If the plugin has no key `speed`, the override has become a variable of the
+    /// workload's templates, and so has a longer path.
     fn warn_about_speed(&mut self, input: &PluginInput) {
         let mut overrides = input.overrides.0.iter();
         if overrides.any(|item| item.origin.is_flag("--speed") && item.path.len() > 1) {
@@ -161,11 +162,12 @@ impl Resolver<'_> {
             .flatten()
             .filter_map(|entry| entry["name"].as_str())
             .collect();
-        let setup = declarations.setup.phase(1);
+        // The loads of the set-up are numbered, so all their names start like that of the first, without its number.
+        let first_setup = declarations.setup.phase(1);
         let is_known = |load: &str| {
             let mut suffixes = names.iter().filter_map(|name| load.strip_prefix(name));
             suffixes.any(|suffix| suffix.is_empty() || suffix.starts_with(' '))
-                || load.starts_with(setup.trim_end_matches('1'))
+                || load.starts_with(first_setup.trim_end_matches('1'))
         };
         for threshold in job.thresholds.iter().filter(|_| !names.is_empty()) {
             let label = threshold
@@ -180,6 +182,7 @@ impl Resolver<'_> {
         }
     }
 
+    /// Warns about a threshold on a result that needs a key which neither the file nor any of its entries has.
     fn warn_about_unmeasured_results(&mut self, plugin: &Plugin, config: &Value, job: &Job) {
         // A query may have the name of a result.
         if job.prometheus.is_some() {

@@ -26,7 +26,7 @@ pub(super) const VARIABLE_FLAGS: &str = "scale duration namespace";
 const PROFILE: &str = include_str!("../check.yaml");
 /// The number of objects in the profile's set-up.
 const RESIDENT_OBJECTS: u32 = 30;
-/// A page of etcd for a revision, and space for the updates of a ResourceQuota that it may cause.
+/// The estimated growth of etcd for each write: one page, plus the updates of a ResourceQuota that the write may cause.
 const REVISION_BYTES: f64 = 5500.0;
 /// With fewer iterations, an operation could lack samples, because the entries are selected at random.
 const MIN_ITERATIONS: f64 = 50.0;
@@ -54,7 +54,8 @@ impl Resolver<'_> {
             &request.invocation,
         );
         let permissions = match queried {
-            // The preview reports the target. An experiment may start its cluster later.
+            // Without a real run, an unreachable target is no error here: the preview reports it, and an experiment may start
+            // its cluster later.
             Err(error) if error.exit == Exit::Target && request.mode != Mode::Execute => {
                 Permissions {
                     namespace: request.namespace.take(),
@@ -80,7 +81,7 @@ impl Resolver<'_> {
 }
 
 struct Check {
-    /// Without its only spec.
+    /// The embedded profile, whose only spec has been moved to `spec`.
     profile: Profile,
     spec: LoadSpec,
     /// All entries but the watches have the same rate.
@@ -90,7 +91,8 @@ struct Check {
 
 impl Check {
     fn new(options: CheckOptions) -> Result<Self, ExitError> {
-        let parsed = profile::parse(PROFILE, Path::new("built-in check"), false);
+        let is_lenient = false;
+        let parsed = profile::parse(PROFILE, Path::new("built-in check"), is_lenient);
         let mut profile = parsed.or_exit(Exit::Failure)?.profile;
         let spec = profile.specs.pop().unwrap_or_default();
         let rate = spec.rate.unwrap_or_default() * options.scale;

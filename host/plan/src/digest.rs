@@ -12,9 +12,12 @@ use serde_json::Value;
 
 use super::search;
 
+/// The JSON pointer to a whole configuration.
+const TOP_LEVEL: &str = "";
+
 pub(super) struct Digest {
     parts: Vec<String>,
-    /// Is different for each plan, and occurs wherever `$run` or `$namespace` was substituted.
+    /// Differs for each plan, and occurs wherever `$run` or `$namespace` was substituted, so `finish` masks it.
     run_id: Option<String>,
 }
 
@@ -53,7 +56,8 @@ impl Digest {
         }
     }
 
-    /// `rendered` identifies the templates that the plugin has rendered, and so replaces their variables.
+    /// `rendered` identifies the templates that the plugin has rendered. If it exists, the variables of the templates are left
+    /// out, because `rendered` already reflects those that have an effect.
     pub(super) fn add_benchmark(&mut self, benchmark: &Benchmark, rendered: Option<Value>) {
         let (manifest, mut config) = (benchmark.plugin.manifest(), benchmark.config.clone());
         if let Some(rendered) = rendered {
@@ -70,7 +74,7 @@ impl Digest {
                         .into_iter()
                         .chain(environment),
                 );
-                remove_keys(&mut config, "", &keys);
+                remove_keys(&mut config, TOP_LEVEL, &keys);
             }
         }
         for (pointer, keys) in search::replaced_keys(benchmark) {

@@ -38,7 +38,8 @@ pub fn read(
     if is_request {
         for (index, item) in overrides.0.iter().enumerate() {
             let mut later = overrides.0.iter().skip(index + 1);
-            if !later.any(|other| item.path.starts_with(&other.path)) {
+            let is_overridden = later.any(|other| item.path.starts_with(&other.path));
+            if !is_overridden {
                 restore_text(&mut config, item);
             }
         }
@@ -46,7 +47,8 @@ pub fn read(
     Ok(Some(config))
 }
 
-/// The schema of `request` accepts any scalar as a query parameter, header, variable or operand, so parsing has changed `1.30`.
+/// Restores the text of an override as the user typed it. The schema of `request` accepts any scalar as a query parameter,
+/// header, variable or operand, so `--set query.version=1.30` has been parsed as the number 1.3.
 fn restore_text(config: &mut Value, item: &Override) {
     let path: Vec<&str> = item.path.iter().map(String::as_str).collect();
     let ([section, name] | ["steps", _, section, name] | ["steps", _, section @ "check", _, name]) =

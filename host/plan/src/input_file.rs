@@ -31,7 +31,7 @@ pub(super) struct PluginInput {
     pub(super) name: String,
     pub(super) config_file: Option<PathBuf>,
     pub(super) overrides: Overrides,
-    /// The access of a built-in plugin.
+    /// The files that the plugin may read if it is built in.
     pub(super) files: FileAccess,
 }
 
@@ -153,10 +153,12 @@ impl Resolver<'_> {
             overrides.extend(environment::type_varied(item, &file_type, self.warn));
         }
         match &file_type.file {
+            // The plugin may read a directory, and gets the path of the file within it.
             Some(key) if plugin.is_trusted() || root.is_some() => {
                 let root = root.get_or_insert_with(|| default_root(file, plugin.world()));
                 overrides.push(Override::new(key, relative_path(file, root)?, origin));
             }
+            // Without `--files`, a third-party plugin may read only this file.
             Some(key) => {
                 overrides.push(Override::new(
                     key,
@@ -165,6 +167,7 @@ impl Resolver<'_> {
                 ));
                 input_file = Some(file.to_owned());
             }
+            // The file is the plugin's configuration.
             None if plugin.is_trusted() => {}
             None => self.check_for_credentials(file)?,
         }
@@ -249,11 +252,13 @@ fn default_root(file: &Path, world: World) -> PathBuf {
 
 /// Returns the path of `file` relative to `directory`, the value of `--files`.
 pub(super) fn relative_path(file: &Path, directory: &Path) -> anyhow::Result<String> {
-    let canonical = (file.canonicalize()?, directory.canonicalize()?);
-    let relative = canonical.0.strip_prefix(&canonical.1).map_err(|_| {
-        let directory = flag("--files", directory.display());
-        anyhow!("{} is not inside {directory}", file.display())
-    })?;
+    let (canonical_file, canonical_directory) = (file.canonicalize()?, directory.canonicalize()?);
+    let relative = canonical_file
+        .strip_prefix(&canonical_directory)
+        .map_err(|_| {
+            let directory = flag("--files", directory.display());
+            anyhow!("{} is not inside {directory}", file.display())
+        })?;
     Ok(relative.to_string_lossy().into_owned())
 }
 

@@ -161,7 +161,7 @@ impl RunPlan {
     }
 }
 
-/// The error of the plugin's schema would name only the key `variables`, and not the flag.
+/// Rejects variables for a plugin that has none. The error of the plugin's schema would name only the key `variables`, and not the flag.
 fn check_variables(plugin: &Plugin, input: &PluginInput) -> Result<(), ExitError> {
     let manifest = plugin.manifest();
     let has_variables = manifest.declarations.common_keys.is_some()

@@ -37,6 +37,11 @@ use super::{
     Input, Mode, Resolver, RunPlan, Warning, Workload, generator_config, input_file::PluginInput,
 };
 
+/// The default number of clients with [`Schedule::Generator`]. It is high, because a watch occupies its client for minutes.
+const REPLAY_CLIENTS: i64 = 1000;
+/// Limits the default number of connections for those clients. Servers allow about 100 concurrent streams per connection.
+const MAX_REPLAY_CONNS: i64 = 10;
+
 pub struct Load {
     pub(super) phases: Vec<PreparedPhase>,
     mode: Mode,
@@ -64,6 +69,7 @@ pub(super) enum Schedule {
 }
 
 impl Load {
+    /// Rejects the `columns` of an experiment that the load cannot measure. Returns the planned duration in seconds.
     pub(super) fn check(&self, mut job: Job, columns: &[ThresholdSpec]) -> Result<f64, ExitError> {
         job.thresholds = columns.to_vec();
         let has_runners = matches!(self.senders, Senders::Runners { .. });
@@ -75,9 +81,10 @@ impl Load {
     pub fn writes(&self, job: &Job, target: &RunTarget) -> Result<Intents, ExitError> {
         let defined = job.setup.defined_kinds();
         kind_discovery::connect(&self.phases, &target.server, defined, UnknownKind::Guess)?;
+        let runners = 1;
         Ok(load::preview::writes(
             &self.phases,
-            1,
+            runners,
             &job.access.policy.grants,
         ))
     }
@@ -100,7 +107,7 @@ impl Load {
                 if has_dashboard {
                     live.enable_dashboard();
                 }
-                // The other modes have made this check with the plan.
+                // In the other modes, `check_load` has checked the grants.
                 if mode == Mode::Execute && !job.access.targets_simulator {
                     required_grants::check_grants(&self.phases, &job.access)?;
                 }
@@ -203,7 +210,7 @@ impl Resolver<'_> {
         self.load(profile, Schedule::Generator)
     }
 
-    /// Gives a profile the scope of the run. Call this before its generators are opened.
+    /// Gives a profile the ID and the namespace of the run. Call this before its generators are opened.
     pub(super) fn assign_scope(&self, profile: &mut Profile) {
         let request = self.request;
         if request.files.is_some() {
@@ -229,12 +236,13 @@ impl Resolver<'_> {
         if request.is_in_experiment && profile.specs.len() > 1 {
             profile.move_connection_flags_to_specs();
         }
-        // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
         if schedule == Schedule::Generator
-            && let CountOrAuto::Fixed(clients) =
-                *profile.flags.client.get_or_insert(CountOrAuto::Fixed(1000))
+            && let CountOrAuto::Fixed(clients) = *profile
+                .flags
+                .client
+                .get_or_insert(CountOrAuto::Fixed(REPLAY_CLIENTS))
         {
-            let conns = CountOrAuto::Fixed(clients.clamp(1, 10));
+            let conns = CountOrAuto::Fixed(clients.clamp(1, MAX_REPLAY_CONNS));
             profile.flags.conns.get_or_insert(conns);
         }
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
@@ -250,6 +258,7 @@ impl Resolver<'_> {
             && profile.flags.total.is_none()
             && profile.flags.duration.is_none()
         {
+            // The generator decides when the load ends, so the default total does not apply.
             for phase in &mut phases {
                 phase.config.total = None;
             }
@@ -279,7 +288,8 @@ impl Resolver<'_> {
             ),
             Some((placement, count)) => {
                 check_split(&phases, count)?;
-                for warning in split_warnings(&profile, &phases, 1, count) {
+                let copies = 1;
+                for warning in split_warnings(&profile, &phases, copies, count) {
                     (self.warn)(Warning::General(warning));
                 }
                 Senders::Runners {
@@ -312,7 +322,8 @@ impl Resolver<'_> {
         let mode = self.request.mode;
         let has_runners = self.request.placement.is_some() || self.request.runners.is_some();
         check_thresholds(job, phases, has_runners).or_exit(Exit::Usage)?;
-        self.report_all(object_hints::warnings(phases, false));
+        let is_repeated = false;
+        self.report_all(object_hints::warnings(phases, is_repeated));
         let is_predictable = phases.iter().all(PreparedPhase::is_predictable);
         if profile.scope.namespace.is_some() && !profile.uses_namespace() && is_predictable {
             let message = "--namespace does not affect the requests of this load; write `$namespace` where they name a namespace";

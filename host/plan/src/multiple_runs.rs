@@ -1,4 +1,4 @@
-//! Several runs from one command: one per file, or one per test of a suite.
+//! Several runs from one command: one per file, or one per test of a suite. Each request comes with the name of its run.
 
 use std::path::Path;
 
@@ -40,12 +40,8 @@ pub(super) fn run(
             .isolate(|| check_all(&runs[1..]));
         checked?;
         tracked.replace();
-        if runs
-            .iter()
-            .filter(|(_, request)| is_audit_log(request))
-            .count()
-            > 1
-        {
+        let audit_logs = runs.iter().filter(|(_, request)| is_audit_log(request));
+        if audit_logs.count() > 1 {
             live.warn("each log is replayed alone, one after another; for the combined load of several API servers, merge their logs by time: jq -r '.stageTimestamp + \" \" + tojson' LOGS | sort -u > merged.log");
         }
     }
@@ -54,7 +50,8 @@ pub(super) fn run(
         live.print_message(&format!("{name}:"));
         let result = super::run(&request, loading.take(), live.detached());
         let is_interrupted = invocation.shutdown.is_requested() && has_siblings;
-        if is_interrupted || !matches!(result, Ok(Exit::Success | Exit::NotPassed | Exit::Output)) {
+        let may_continue = matches!(result, Ok(Exit::Success | Exit::NotPassed | Exit::Output));
+        if is_interrupted || !may_continue {
             if let skipped @ [_, ..] = &names[number..] {
                 live.warn(format_args!(
                     "skipping the remaining runs: {}",
@@ -117,7 +114,8 @@ fn remove_empty_logs(runs: &mut Vec<(String, RunRequest)>) -> Vec<(String, RunRe
     let warnings = empty
         .iter()
         .map(|(name, _)| Warning::General(format!("{name} is empty, and is not replayed")));
-    others[0].1.warnings.extend(warnings);
+    let (_, first_request) = &mut others[0];
+    first_request.warnings.extend(warnings);
     *runs = others;
     empty
 }

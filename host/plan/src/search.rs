@@ -1,4 +1,6 @@
 //! The plan of a capacity search. The built-in `search` benchmark performs the search; this module only configures it.
+//!
+//! A search measures one *step* at each rate, or at each number of objects with `--grow`.
 
 mod grants;
 mod ignored_input;
@@ -132,6 +134,7 @@ impl Resolver<'_> {
             .map(|threshold| threshold.without_load())
             .collect();
         let expressions: Vec<&str> = thresholds.iter().map(ThresholdSpec::expression).collect();
+        // Thresholds that come only from the files of `--observe` add to the search's default thresholds.
         let keeps_defaults =
             !thresholds.is_empty() && thresholds.len() == self.observe_file_thresholds;
         let mut config = json!({
@@ -178,6 +181,7 @@ impl Resolver<'_> {
             }
             max_step_duration = MAX_GROWTH_STEP_DURATION;
         }
+        // The plugin gets `--timeout` itself, and finishes its current step, so the job allows one more step.
         job.timeout = request.timeout.map(|timeout| timeout + max_step_duration);
         job.failure_limit = super::benchmark::failure_limit(&search, job.failure_limit);
         let has_profile = config["profile"].is_object();
@@ -359,7 +363,8 @@ impl Resolver<'_> {
         let mut job = self.job(&profile.common, &files, setup)?;
         let phases = prepare_phases(&profile, &resolved, &mut self.plugins)?;
         self.warn_about_counts_per_runner(&phases);
-        check_shards(None, resolved.conns, &phases, false)?;
+        let (requested_shards, in_process_server) = (None, false);
+        check_shards(requested_shards, resolved.conns, &phases, in_process_server)?;
         // With `--grow`, steps have more metrics than those of the load.
         if options.grow.is_none() {
             let load = PlannedLoad {
@@ -372,7 +377,8 @@ impl Resolver<'_> {
             load.check_thresholds(&job.thresholds)
                 .or_exit(Exit::Usage)?;
         }
-        self.report_all(object_hints::warnings(&phases, true));
+        let is_repeated = true;
+        self.report_all(object_hints::warnings(&phases, is_repeated));
         if request.mode == Mode::Execute {
             kind_discovery::check(
                 &phases,
@@ -390,6 +396,7 @@ impl Resolver<'_> {
             }
         }
         let resolved = profile.resolve().or_exit(Exit::Usage)?;
+        // The job already has these keys, so the plugin gets the profile without them.
         profile.common.setup.clear();
         profile.common.observe = None;
         profile.common.grants.clear();

@@ -58,8 +58,9 @@ impl Permissions {
             let required = [NAMESPACES, CONFIG_MAPS];
             let is_selected = namespace.is_some();
             let namespace = namespace.unwrap_or(&resolved.config.default_namespace);
-            // A new namespace cannot be tested in advance, so the policies of the context's namespace stand in for its own.
-            // Its deletion includes that of its CA certificate.
+            // Without `--namespace`, the check creates a namespace if it may. Deleting that namespace also deletes the
+            // ConfigMap with its CA certificate, which a policy may deny. The namespace does not exist yet, so this deletion
+            // is tested in the context's namespace instead.
             if !is_selected
                 && creation_denial(cluster, "Namespace", "", &required)
                     .await?
@@ -134,6 +135,7 @@ async fn dry_run_deletion(cluster: &Cluster, namespace: &str, name: &str) -> Opt
     cluster.send(&dry_run).await.err()
 }
 
+/// Returns the denial of a dry run that deletes the ConfigMap with the cluster's CA, which every namespace has.
 async fn ca_denial(cluster: &Cluster, namespace: &str) -> Option<ApiFailure> {
     let failure = dry_run_deletion(cluster, namespace, ROOT_CA_CONFIG_MAP).await;
     failure.filter(ApiFailure::is_denial)
@@ -145,7 +147,7 @@ async fn deletion_denial(cluster: &Cluster, namespace: &str) -> Option<String> {
     let collection = format!("/api/v1/namespaces/{namespace}/configmaps");
     let reason =
         format!("a dry run of a deletion was denied, so the check could not clean up: {failure}");
-    // A policy may protect only the CA certificate.
+    // A policy may protect only the CA certificate, so test a few other ConfigMaps too.
     let list = cluster
         .get_json(&format!("{collection}?limit={MAX_PROBED_OBJECTS}"))
         .await

@@ -1,4 +1,7 @@
 //! Passes environment variables, and the values of an experiment, to the templates of another tool with that tool's types.
+//!
+//! A file type declares either a prefix, whose variables get an inferred type, or no prefix, in which case all variables are
+//! strings. A *varied* value is one that an experiment sets.
 
 use std::path::Path;
 

@@ -26,7 +26,7 @@ const CLUSTER_SCOPED_KINDS: [&str; 5] = [
 ];
 
 impl Resolver<'_> {
-    /// `run` splits these numbers between its runners.
+    /// Warns that these numbers apply to each runner of a search, whereas `run` splits them between its runners.
     pub(super) fn warn_about_counts_per_runner(&mut self, phases: &[PreparedPhase]) {
         let (Some(runners @ 2..), spec) = (self.request.runners, &self.request.load.spec) else {
             return;
@@ -46,7 +46,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// An experiment has its own warning about variants that do not differ.
+    /// Records that the search replaces a key, so that an override of it is reported. An experiment has its own warning
+    /// about variants that do not differ.
     pub(super) fn record_searched_key(&self, job: &mut Job, key: &str) {
         if !self.request.is_in_experiment {
             let search = Origin::Other("the search".to_owned());
@@ -79,10 +80,10 @@ impl Resolver<'_> {
     pub(super) fn warn_about_unseen_copies(&mut self, profile: &Profile, manifest: &Value) {
         let kind = manifest["kind"].as_str().unwrap_or_default();
         let entries = profile.specs.iter().flat_map(|spec| &spec.entries);
-        let scopes = Vec::from_iter(
+        let are_namespaced = Vec::from_iter(
             entries.filter_map(|entry| is_namespaced_request(entry.config.as_ref()?, kind)),
         );
-        let misses_copies = !scopes.is_empty() && !scopes.contains(&false);
+        let misses_copies = !are_namespaced.is_empty() && !are_namespaced.contains(&false);
         if misses_copies
             && self.request.namespace.is_none()
             && !CLUSTER_SCOPED_KINDS.contains(&kind)
@@ -146,6 +147,7 @@ fn is_namespaced_request(config: &Value, kind: &str) -> Option<bool> {
         let scopes = steps
             .iter()
             .filter_map(|step| is_namespaced_request(step, kind));
+        // `false` is the minimum: a workflow is not limited if any of its steps is not.
         return scopes.min();
     }
     let plural = ApiResource::from_gvk(&GroupVersionKind::gvk("", "", kind)).plural;

@@ -88,7 +88,7 @@ impl FileResult {
     pub fn warn(&mut self, warning: Warning, live: &LiveView) {
         self.add_recorded();
         live.warn(&warning);
-        // The recorded text has no separate location.
+        // Discard the recorded text of this warning, because the diagnostic below also has its location.
         self.recording.drain();
         self.add_warning(self.to_diagnostic(&warning));
     }
