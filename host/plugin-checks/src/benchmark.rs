@@ -18,14 +18,14 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
-use super::{Checks, Outcome, new_waiter};
+use super::{Checks, Outcome, new_runtime};
 
 /// Sleeps return immediately in this test, so the timeout limits only computation.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) fn check_denied_calls(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     checks.add("refused", || {
-        let runtime = match new_waiter() {
+        let runtime = match new_runtime() {
             Ok(runtime) => runtime,
             Err(reason) => return Outcome::Skipped(reason),
         };

@@ -13,7 +13,7 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
-use super::{Checks, Simulation, new_waiter};
+use super::{Checks, Simulation, new_runtime};
 
 /// The destination kinds that `--output` supports.
 const DESTINATION_KINDS: [&str; 4] = ["file", "directory", "stdout", "http"];
@@ -25,7 +25,7 @@ pub(super) fn check(
     simulation: &Simulation,
     plugins: &mut Plugins,
 ) {
-    let runtime = match new_waiter() {
+    let runtime = match new_runtime() {
         Ok(runtime) => runtime,
         Err(reason) => return checks.skip("output", &reason),
     };

@@ -108,7 +108,8 @@ pub(super) fn describe_load(report: &Report) -> Outcome {
 /// The result of a benchmark is about the server, so a failure is no defect of the plugin.
 pub(super) fn describe_benchmark(report: &Report) -> Outcome {
     let message = &report.answer.message;
-    if report.facts.benchmark_result() > Some(CriterionStatus::Passed) {
+    let is_worse_than_passed = report.facts.benchmark_result() > Some(CriterionStatus::Passed);
+    if is_worse_than_passed {
         Outcome::Warning(format!("the benchmark failed on the simulator: {message}"))
     } else {
         Outcome::Passed(format!("completed on the simulator: {message}"))

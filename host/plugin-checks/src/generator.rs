@@ -49,7 +49,8 @@ pub(super) fn check(
         let load = prepare().map_err(|error| error.to_string())?;
         let mut entries = load.phases.iter().flat_map(|phase| &phase.generators);
         let entry = entries.next().ok_or("the load has no generator")?.clone();
-        let pair = (open(&entry, 0, 1)?, open(&entry, 0, 1)?);
+        let (shard, shards) = (0, 1);
+        let pair = (open(&entry, shard, shards)?, open(&entry, shard, shards)?);
         let templates = kperf_text::count(pair.0.templates().len(), "template");
         opened = Some((load, entry, pair));
         Ok::<_, String>(format!("accepted, {templates}"))
@@ -99,8 +100,23 @@ fn open(entry: &WeightedGenerator, shard: u32, shards: u32) -> Result<Generator,
     opened.map_err(error_text)
 }
 
-/// Returns the first arrival times of an instance, and the time up to which the list is complete.
-fn first_arrivals(source: &mut Generator) -> Result<(Vec<u64>, u64), String> {
+/// The first arrival times of an instance.
+struct Arrivals {
+    times: Vec<u64>,
+    /// The time up to which `times` is complete.
+    end_ns: u64,
+}
+
+impl Arrivals {
+    fn complete(times: Vec<u64>) -> Self {
+        Self {
+            times,
+            end_ns: u64::MAX,
+        }
+    }
+}
+
+fn first_arrivals(source: &mut Generator) -> Result<Arrivals, String> {
     let mut times = Vec::new();
     while times.len() < MAX_ARRIVALS {
         let scheduled = source.schedule(BATCH_SIZE).map_err(error_text)?;
@@ -108,28 +124,29 @@ fn first_arrivals(source: &mut Generator) -> Result<(Vec<u64>, u64), String> {
             break;
         }
         if scheduled.is_empty() {
-            return Ok((times, u64::MAX));
+            return Ok(Arrivals::complete(times));
         }
         let batch = source.next(scheduled.len() as u32).map_err(error_text)?;
         times.extend(scheduled);
         if batch.done {
-            return Ok((times, u64::MAX));
+            return Ok(Arrivals::complete(times));
         }
     }
     let end_ns = times.last().copied().unwrap_or(0);
-    Ok((times, end_ns))
+    Ok(Arrivals { times, end_ns })
 }
 
 /// Compares request counts rather than times, because the times of two threads may differ randomly from those of one
-/// thread.
-fn compare_arrivals(parts: [(Vec<u64>, u64); 3]) -> Result<String, String> {
-    let end_ns = parts.iter().map(|(_, end_ns)| *end_ns).min().unwrap_or(0);
+/// thread. `parts` has the arrivals of a single shard, and then those of two shards.
+fn compare_arrivals(parts: [Arrivals; 3]) -> Result<String, String> {
+    let end_ns = parts.iter().map(|part| part.end_ns).min().unwrap_or(0);
     let [single, first, second] =
-        parts.map(|(times, _)| times.partition_point(|time_ns| *time_ns < end_ns));
+        parts.map(|part| part.times.partition_point(|time_ns| *time_ns < end_ns));
     let sharded = first + second;
     let observation = format!(
         "the generator sends {sharded} requests on two threads, but {single} on one thread"
     );
+    // Shards that each send the whole schedule double the count. Accept up to 1.5 times the count.
     if 2 * sharded <= 3 * single {
         return Ok(observation);
     }

@@ -146,7 +146,7 @@ impl Checks {
     }
 }
 
-fn new_waiter() -> Result<BlockingRuntime, String> {
+fn new_runtime() -> Result<BlockingRuntime, String> {
     BlockingRuntime::new().map_err(|error| format!("{error:#}"))
 }
 

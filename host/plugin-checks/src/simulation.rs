@@ -106,7 +106,8 @@ impl Simulation {
     }
 
     pub(super) fn run_sample_load(&self, plugins: &mut Plugins) -> Result<FinishedRun, ExitError> {
-        let parsed = profile::parse(SAMPLE_PROFILE, Path::new("sample profile"), false);
+        let is_lenient = false;
+        let parsed = profile::parse(SAMPLE_PROFILE, Path::new("sample profile"), is_lenient);
         let mut profile = parsed.or_exit(Exit::Failure)?.profile;
         profile.common.setup.clone_from(&self.setup);
         let mut load = self.prepare(&profile, plugins)?;
@@ -143,7 +144,12 @@ impl Simulation {
             )
         };
         let benchmark = Benchmark::new(Arc::clone(plugin), config.clone(), files);
-        benchmark::run(self.bound(job), benchmark, plugins, LiveView::silent())
+        benchmark::run(
+            self.with_test_settings(job),
+            benchmark,
+            plugins,
+            LiveView::silent(),
+        )
     }
 
     fn prepare(&self, profile: &Profile, plugins: &mut Plugins) -> Result<PreparedLoad, ExitError> {
@@ -157,7 +163,7 @@ impl Simulation {
             plugins,
             &live,
         )?;
-        let job = self.bound(job);
+        let job = self.with_test_settings(job);
         Ok(PreparedLoad { job, phases })
     }
 
@@ -166,7 +172,7 @@ impl Simulation {
     }
 
     /// Limits the duration of a job. A cleanup is unnecessary, because the objects end with the simulator.
-    fn bound(&self, mut job: Job) -> Job {
+    fn with_test_settings(&self, mut job: Job) -> Job {
         job.timeout = Some(self.timeout);
         job.load.drain = Some(self.timeout);
         job.cleanup = CleanupOptions {
