@@ -85,6 +85,7 @@ impl ExperimentArgs {
     }
 }
 
+/// Parses `NAME=A,B` or `NAME=["a,b", "c"]`. A *factor* is a varied name, and its *levels* are the values.
 fn parse_factor(text: &str) -> Result<FactorSpec, String> {
     let (name, values) = text.split_once('=').unwrap_or_default();
     let typed =
@@ -138,9 +139,10 @@ fn parse_command(text: &str) -> Result<CommandSpec, &'static str> {
 /// The parsed flags of a command, and their conversion to a request.
 pub(super) struct CommandLine<'a, A> {
     pub(super) args: &'a A,
+    /// Selects the target flags among `args`.
     pub(super) target: fn(&A) -> &TargetArgs,
     pub(super) to_request: &'a dyn Fn(&A) -> Result<RunRequest, ExitError>,
-    /// Set for a command that parses its own flags.
+    /// Set for a command that parses its own flags. With `None`, the arguments of the process are parsed again.
     pub(super) matches: Option<(&'a Command, &'a ArgMatches)>,
 }
 
@@ -190,6 +192,7 @@ impl<A: Args + Clone> kperf_experiment::CommandLine for CommandLine<'_, A> {
             set_flag(&mut args, flag, value)?;
         }
         let target = (self.target)(&args);
+        // `set_flag` bypasses clap's rules, so the conflicts between target flags are checked here.
         let selectors = [
             target.kubeconfig.is_some() || target.context.is_some(),
             target.in_cluster,
@@ -226,6 +229,7 @@ impl<A: Args + Clone> kperf_experiment::CommandLine for CommandLine<'_, A> {
     }
 }
 
+/// Returns the values of the host's flags that the user has typed, by long name. Defaults are omitted.
 fn given_flags(command: &Command, matches: &ArgMatches) -> BTreeMap<String, Vec<String>> {
     let given = command.get_arguments().filter_map(|arg| {
         let id = arg.get_id().as_str();

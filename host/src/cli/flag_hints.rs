@@ -120,7 +120,7 @@ pub(super) fn add_hints(error: &mut clap::Error, command: &Command, arguments: &
     let hints = match error.kind() {
         ErrorKind::UnknownArgument => argument_hints(argument, command, arguments),
         ErrorKind::TooManyValues => Vec::from_iter(switch_hint(argument, command)),
-        ErrorKind::InvalidSubcommand if command.find_subcommand("completions").is_some() => {
+        ErrorKind::InvalidSubcommand if is_top_level(command) => {
             let name = context(error, ContextKind::InvalidSubcommand);
             let rows = COMMAND_HINTS.iter();
             rows.filter(|(names, _)| names.contains(&name))
@@ -139,6 +139,10 @@ pub(super) fn add_hints(error: &mut clap::Error, command: &Command, arguments: &
         let hints = hints.into_iter().map(Into::into).collect();
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(hints));
     }
+}
+
+fn is_top_level(command: &Command) -> bool {
+    command.find_subcommand("completions").is_some()
 }
 
 /// Empty if the error has no such text.
@@ -177,6 +181,7 @@ fn argument_hints(unexpected: &str, command: &Command, arguments: &[OsString]) -
     if find_flag(command, name).is_some() {
         return vec![format!("long flags start with two dashes: '--{name}'")];
     }
+    // `--plain` is a global flag, so a subcommand does not list it.
     let is_applicable =
         |flag| flag == "plain" || find_flag(command, flag).is_some_and(|arg| !arg.is_hide_set());
     HINTS

@@ -36,6 +36,7 @@ pub fn run(
         RunnerCommand::Run(args) => *args,
         RunnerCommand::Pod(args) => return run_pod(*args, invocation, live),
     };
+    // Until `loading` is dropped, a signal waits for the outputs to be known.
     let loading = args
         .result
         .is_some()
@@ -110,6 +111,7 @@ fn run_pod(
         load,
     };
     let exit = runner_process::run(runner, live);
+    // Omit the result line, because the launcher of the group reports the result.
     invocation.summaries.discard_results();
     exit
 }

@@ -17,7 +17,7 @@ use kperf_report::Report;
 use kperf_results::{overall_result, stored_report::SavedResults};
 use kperf_run::{
     Invocation,
-    output::run_exporters::{Exporters, INPUT_NAME_FACT, prepare_for_table},
+    output::run_exporters::{ExportTarget, Exporters, INPUT_NAME_FACT, prepare_for_table},
 };
 
 use crate::cli::{
@@ -72,9 +72,28 @@ fn render(report: Report, args: &ReportArgs, invocation: &Invocation) -> Result<
     }
     let mut plugins = Plugins::new(&invocation.plugins).or_exit(Exit::Failure)?;
     let mut outputs = args.output.to_selection().prepare(&mut plugins)?;
-    if run_result::experiment::Table::from_report(&report).is_some() {
-        prepare_for_table(&mut outputs)?;
-    } else if let Some((run, factors)) = find_stored_run(&args.paths[0]) {
+    adapt_outputs(&mut outputs, &report, &args.paths[0])?;
+    // The effect of a setting may depend on the facts.
+    output_flags::reject_ignored_settings(&args.output, &outputs)?;
+    protect_reports(&outputs, &args.paths)?;
+    let exit = Exit::from_report(&report);
+    let exporters = Exporters::start(outputs, &report.run_id, invocation)?;
+    let on_stderr = exporters.uses_stdout();
+    Ok(kperf_run::print_and_export(
+        report, exit, exporters, on_stderr, invocation,
+    ))
+}
+
+/// Prepares the outputs for a table or a single run. An output's *facts* describe the run to its exporter, for example
+/// with the name of its input.
+fn adapt_outputs(
+    outputs: &mut [ExportTarget],
+    report: &Report,
+    path: &Path,
+) -> Result<(), ExitError> {
+    if run_result::experiment::Table::from_report(report).is_some() {
+        prepare_for_table(outputs)?;
+    } else if let Some((run, factors)) = find_stored_run(path) {
         for output in outputs
             .iter_mut()
             .filter(|output| output.receives_each_run())
@@ -83,30 +102,30 @@ fn render(report: Report, args: &ReportArgs, invocation: &Invocation) -> Result<
         }
     }
     if let Some(name) = report.environment.get(run_result::INPUT_NAME_KEY) {
-        for output in &mut outputs {
+        for output in outputs {
             output
                 .facts
                 .push((INPUT_NAME_FACT.to_owned(), name.clone()));
         }
     }
-    // The effect of a setting may depend on the facts.
-    output_flags::reject_ignored_settings(&args.output, &outputs)?;
-    for path in &args.paths {
+    Ok(())
+}
+
+/// Fails if an output would overwrite one of the reports that the command reads.
+fn protect_reports(outputs: &[ExportTarget], paths: &[PathBuf]) -> Result<(), ExitError> {
+    for path in paths {
         for file in expand_paths(slice::from_ref(path)).unwrap_or_default() {
             // An earlier table in a directory is not an input.
-            if let Err(error) = output_flags::protect_inputs(&outputs, slice::from_ref(&file))
-                && !(path.is_dir() && matches!(tabulation::read_run(&file), Ok(None)))
+            let is_earlier_table =
+                || path.is_dir() && matches!(tabulation::read_run(&file), Ok(None));
+            if let Err(error) = output_flags::protect_inputs(outputs, slice::from_ref(&file))
+                && !is_earlier_table()
             {
                 return Err(error);
             }
         }
     }
-    let exit = Exit::from_report(&report);
-    let exporters = Exporters::start(outputs, &report.run_id, invocation)?;
-    let on_stderr = exporters.uses_stdout();
-    Ok(kperf_run::print_and_export(
-        report, exit, exporters, on_stderr, invocation,
-    ))
+    Ok(())
 }
 
 // The exporters always receive the raw data that the report has.

@@ -71,14 +71,14 @@ fn check_replaceable(path: &Path) -> anyhow::Result<()> {
 
 /// Builds the simulator configuration from two `(flag name, value)` pairs. The names appear in error messages.
 pub(super) fn parse_config(
-    objects: (&str, &str),
-    faults: (&str, &str),
+    (objects_flag, objects): (&str, &str),
+    (faults_flag, faults): (&str, &str),
 ) -> anyhow::Result<SimConfig> {
-    let seed_objects = objects.1.parse();
-    let parsed_faults = faults.1.parse();
+    let seed_objects = objects.parse();
+    let parsed_faults = faults.parse();
     Ok(SimConfig {
-        seed_objects: seed_objects.with_context(|| kperf_text::flag(objects.0, objects.1))?,
-        faults: parsed_faults.with_context(|| kperf_text::flag(faults.0, faults.1))?,
+        seed_objects: seed_objects.with_context(|| kperf_text::flag(objects_flag, objects))?,
+        faults: parsed_faults.with_context(|| kperf_text::flag(faults_flag, faults))?,
         ..SimConfig::default()
     })
 }

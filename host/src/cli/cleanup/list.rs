@@ -79,6 +79,7 @@ pub(super) async fn run(
             .map_err(|error| anyhow!("cannot discover the server's API resources: {error}"))
             .or_exit(Exit::Target)
     };
+    // An empty name stands for the whole cluster.
     let mut namespace = args.namespace.first().map_or("", String::as_str);
     let mut found = find(namespace).await?;
     let namespaces_failure = found.failures.get("namespaces");

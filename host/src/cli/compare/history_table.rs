@@ -11,7 +11,7 @@ use super::comparison_table::{format_cell, summary_row};
 const COLUMNS: [&str; 7] = [
     "metric", "trend", "since", "before", "after", "change", "result",
 ];
-/// Maximum number of metrics in the table, counted from the first regression.
+/// Maximum number of metrics in the table.
 const MAX_ROWS: usize = 12;
 /// Maximum width of a sparkline, excluding change point markers.
 const MAX_SPARKLINE_WIDTH: usize = 40;
@@ -130,32 +130,49 @@ fn cells(history: &History, trend: &Trend) -> [String; 7] {
     ]
 }
 
+/// One character of a sparkline. A long history has several consecutive runs in each point.
+struct Point {
+    /// Whether the first run of the point is a change point.
+    is_change: bool,
+    values: Vec<f64>,
+}
+
+impl Point {
+    fn mean(&self) -> f64 {
+        self.values.iter().sum::<f64>() / self.values.len() as f64
+    }
+}
+
 /// Renders a sparkline such as `▁▂▁▁│▇▇▆▇`, with a vertical bar at each change point.
 fn sparkline(trend: &Trend) -> String {
     let runs = trend.values.iter().flatten().count();
     let runs_per_point = runs.div_ceil(MAX_SPARKLINE_WIDTH);
-    let mut points: Vec<(bool, Vec<f64>)> = Vec::new();
+    let mut points: Vec<Point> = Vec::new();
     for (run, value) in trend.values.iter().enumerate() {
         let Some(value) = value else { continue };
         let is_change = trend.changes.iter().any(|change| change.run == run);
         match points.last_mut() {
-            Some((_, point)) if !is_change && point.len() < runs_per_point => point.push(*value),
-            _ => points.push((is_change, vec![*value])),
+            Some(point) if !is_change && point.values.len() < runs_per_point => {
+                point.values.push(*value)
+            }
+            _ => points.push(Point {
+                is_change,
+                values: vec![*value],
+            }),
         }
     }
-    let mean = |point: &[f64]| point.iter().sum::<f64>() / point.len() as f64;
-    let means = || points.iter().map(|(_, point)| mean(point));
+    let means = || points.iter().map(Point::mean);
     let (lowest, highest) = (
         means().fold(f64::INFINITY, f64::min),
         means().fold(f64::NEG_INFINITY, f64::max),
     );
     let span = (highest - lowest).max(highest.abs() * MIN_RELATIVE_SPAN);
     let mut chart = String::new();
-    for (is_change, point) in &points {
-        if *is_change {
+    for point in &points {
+        if point.is_change {
             chart.push('│');
         }
-        let height = (mean(point) - lowest) / span * (LEVELS.len() - 1) as f64;
+        let height = (point.mean() - lowest) / span * (LEVELS.len() - 1) as f64;
         chart.extend(LEVELS.get(height.round() as usize).or(LEVELS.first()));
     }
     chart

@@ -52,6 +52,7 @@ pub fn run(
     live: &LiveView,
 ) -> Result<Exit, ExitError> {
     let inputs = kubeconfig_files(args.target.choice(&invocation.warnings).ok().as_ref());
+    // Until `loading` is dropped, a signal waits for the outputs to be known.
     let loading = (!args.dry_run).then(|| InputLoading::begin(invocation));
     if let Some(loading) = &loading {
         loading.track_selection(&args.output.to_selection(), inputs.clone());
@@ -100,9 +101,11 @@ pub fn run(
         .block_on(preflight(cluster, &mut spec, &args, &measurement, live))
         .map_err(|error| with_target_context(error, &resolved.description))?;
     launch_spec::check_pairs(&spec, &measurement).or_exit(Exit::Usage)?;
+    // Only a dry run has no tracked outputs.
     let Some(tracked) = tracked else {
         return print_manifests(&spec);
     };
+    // The input is valid, so the output files must no longer show an earlier run.
     tracked.replace();
     let (tool, server) = (Some(&*prepared.plugin), resolved.server.url());
     let reporter = RunReporter::new(outputs, id.clone(), start, tool, &server, invocation)?
@@ -155,6 +158,7 @@ async fn preflight(
     spec.pod_user = discover_pod_user(cluster, &StopSignal::new()).await?;
     let selector = &args.deployment.node_labels;
     let selection = find_nodes(cluster, selector, &spec.tolerations).await?;
+    // A measurement needs two workers.
     let min_nodes = if spec.workers_per_node > 1 { 1 } else { 2 };
     selection.require_at_least(min_nodes, selector)?;
     for node in &selection.excluded {

@@ -35,6 +35,7 @@ use crate::cli::{
 };
 
 pub fn run(args: &RunArgs, invocation: &Invocation, live: &LiveView) -> Result<Exit, ExitError> {
+    // Until `loading` is dropped, a signal waits for the outputs to be known.
     let loading = InputLoading::begin(invocation);
     loading.track_selection(&args.output.to_selection(), Vec::new());
     earlier_reports::track_result_file(invocation, args.results.as_deref());
@@ -53,6 +54,7 @@ pub fn run(args: &RunArgs, invocation: &Invocation, live: &LiveView) -> Result<E
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
+    // The input is valid, so the output files must no longer show an earlier run.
     tracked.replace();
     let reporter = RunReporter::new(outputs, run_id, start, tool, "this machine", invocation)?;
     let thresholds = prepared.criteria.clone();

@@ -61,6 +61,7 @@ pub fn run(
     )?;
     let progress = publisher.sender();
     let result = measure(args, &runtime, stop, Some(progress), invocation, live);
+    // Omit the result line, because `net launch` reports the result.
     invocation.summaries.discard_results();
     // Publish failures too, because `net launch` waits for the final status of this run.
     let status = publish::FinalStatus::from_result(result.map(|(run, _)| run));
@@ -101,6 +102,7 @@ fn measure(
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::random_seed());
     let tool = Some(&*prepared.plugin);
+    // The input is valid, so the output files must no longer show an earlier run.
     tracked.replace();
     let reporter = RunReporter::new(
         outputs,
@@ -138,7 +140,7 @@ fn measure(
         benchmark,
         main_metric,
         variants,
-        criteria: limits,
+        criteria,
         ..
     } = prepared;
     let result = runtime.block_on(async {
@@ -151,7 +153,9 @@ fn measure(
     display.finish();
     let run = result_output::run_or_failure(result, &benchmark, &main_metric)?;
     let is_written = result_output::write_results(&run, args.results.as_deref(), live);
-    let exit = reporter.with_results_file(is_written).finish(&run, &limits);
+    let exit = reporter
+        .with_results_file(is_written)
+        .finish(&run, &criteria);
     Ok((run, exit))
 }
 

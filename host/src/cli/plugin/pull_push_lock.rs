@@ -153,7 +153,9 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), ExitError> {
 fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitError> {
     let loader = &plugins.loader().clone();
     let defaults = Overrides::default();
-    let read = |overrides: &Overrides| profile::read(file, true, overrides).or_exit(Exit::Usage);
+    let is_lenient = true;
+    let read =
+        |overrides: &Overrides| profile::read(file, is_lenient, overrides).or_exit(Exit::Usage);
     let mut lock = Lock::next_to(file).or_exit(Exit::Usage)?;
     let mut pinned = BTreeSet::new();
     let mut pin = |profile: Profile| -> Result<(), ExitError> {
@@ -174,13 +176,13 @@ fn lock_file_plugins(file: &Path, plugins: &mut Plugins) -> Result<usize, ExitEr
     };
     match detect_file_kind(file, loader).or_exit(Exit::Usage)? {
         FileKind::RunnerGroup => {
-            let group = profile::read_group(file, true, &defaults).or_exit(Exit::Usage)?;
+            let group = profile::read_group(file, is_lenient, &defaults).or_exit(Exit::Usage)?;
             pin(group.profile)?;
         }
         FileKind::Profile => {
             let variants = Experiment::variant_overrides(file, loader).or_exit(Exit::Usage)?;
             let result = read(&defaults).and_then(|parsed| pin(parsed.profile));
-            // The default of a varied variable may be a placeholder.
+            // In an experiment, the default of a varied variable may be a placeholder, so only the variants must be valid.
             if variants.is_empty() {
                 result?;
             }

@@ -1,4 +1,7 @@
 //! The grants that `plugin inspect` shows: those that a plugin declares, and those found by sampling a generator.
+//!
+//! A manifest declares grants in two places: `x-grants` has patterns that may depend on the configuration, and
+//! `wanted-grants` is a fixed list.
 
 use std::{path::Path, sync::Arc};
 
@@ -22,6 +25,9 @@ use kperf_workloads::load::{
 use serde_json::Value;
 
 use crate::cli::common_flags::parse_distinct_sets;
+
+/// A resource that is granted in more namespaces is shown as granted in all namespaces.
+const MAX_LISTED_NAMESPACES: usize = 5;
 
 /// Resolves the configuration from `--config` and `--set` as a run does. Returns `None` if neither flag is given.
 pub(super) fn given_config(
@@ -62,6 +68,7 @@ impl RequiredGrants {
         let config = config.or_else(|| plugin.resolve_config(None).ok());
         let mut malformed = Vec::new();
         let patterns = manifest.declarations.grants.clone().and_then(Result::ok);
+        // Braces in a pattern are a placeholder, which only a configuration can fill.
         let needs_config = config.is_none()
             && patterns
                 .iter()
@@ -110,7 +117,10 @@ impl RequiredGrants {
     /// Merges the grants into a minimal list. Namespaces that a generator picks at random become one grant that covers
     /// all of them.
     pub(super) fn merged(&self) -> Option<Vec<Grant>> {
-        Some(grant::merge_grants(self.grants.as_ref()?, 5))
+        Some(grant::merge_grants(
+            self.grants.as_ref()?,
+            MAX_LISTED_NAMESPACES,
+        ))
     }
 
     /// The lines that follow the grants.
