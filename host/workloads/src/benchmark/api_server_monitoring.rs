@@ -1,4 +1,7 @@
 //! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
+//!
+//! A *reading* measures the servers from its first scrape until each call on it. A *checkpoint* is a stored scrape, from
+//! which a diagnosis later derives the metrics of a part of the run.
 
 mod readiness_polling;
 mod sampler;
@@ -113,6 +116,7 @@ impl ServerMonitoring {
             tokio::time::sleep(SETTLE_DELAY).await;
             checkpoints.add(servers.scrape_instances().await);
         });
+        // After the timeout, the scrape continues in the background, and the call still succeeds.
         let wait = tokio::time::timeout(Duration::from_millis(timeout_ms), scrape);
         unless_stopped(&self.stop, async {
             wait.await.ok();
@@ -298,7 +302,8 @@ impl ReadingHandle for Reading {
     }
 }
 
-/// A benchmark may start a reading while its load is already running.
+/// Returns the largest fraction of a phase's sending time that precedes the scrape. A benchmark may start a reading
+/// while its load is already running.
 fn load_ratio_before<'a>(scrape: &Scrape, phases: impl Iterator<Item = &'a Phase>) -> f64 {
     let samples = scrape.samples.iter();
     let age = samples.map(|sample| sample.scraped_at.elapsed()).min();

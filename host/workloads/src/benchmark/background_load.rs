@@ -72,6 +72,8 @@ impl BackgroundLoads {
         }
     }
 
+    /// Checks a load without sending it, and declares it to a dry run. If the user has split the loads between runners,
+    /// also announces the load, so that its runners start in advance.
     pub(super) async fn validate(
         &self,
         name: String,
@@ -88,8 +90,9 @@ impl BackgroundLoads {
             }
             self.parser.warn_about_load(warning);
         }
+        let is_repeated = false;
         self.parser
-            .review_profile(&request.name, object_hints::warnings(&specs, false))?;
+            .review_profile(&request.name, object_hints::warnings(&specs, is_repeated))?;
         self.access
             .check_load_grants(&request.name, &request.profile, &specs)?;
         let senders = self.benchmark.runners.as_ref().map_or_else(

@@ -19,7 +19,7 @@ use crate::load::phases::PreparedPhase;
 
 pub(super) const WRITE_DENIED: &str = "cannot modify the cluster in a dry run";
 const MAX_LOADS: usize = 32;
-/// Bounds the memory that such findings use.
+/// Bounds the memory for the reasons that a plugin gives for an incomplete preview. The first reason is always stored.
 const MAX_FAILURES: usize = 20;
 
 /// The changes and loads that a plugin has declared in a dry run.
@@ -63,7 +63,7 @@ impl ChangeGuard {
         std::mem::take(&mut *self.declared.lock())
     }
 
-    /// Precedes every change. Fails in a dry run.
+    /// Call this before every change. In a dry run, records the attempt and fails. Otherwise marks the benchmark as started.
     pub(super) fn check_can_modify(&self) -> Result<(), Failure> {
         if self.is_dry_run {
             self.declared.lock().has_attempted_write = true;

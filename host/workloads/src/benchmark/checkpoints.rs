@@ -1,5 +1,8 @@
 //! The history of a benchmark that a diagnosis needs: the servers' metrics between checkpoints, and the requests that the
 //! run sent meanwhile.
+//!
+//! A *checkpoint* is a scrape of all API server instances, which a benchmark requests at the start and the end of a part
+//! of its run.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +19,7 @@ use parking_lot::Mutex;
 /// Maximum number of stored totals, each for one series in one interval. Later requests look like those of other clients.
 const MAX_TOTALS: usize = 1_000_000;
 
-/// A period of wall-clock time.
+/// The start and the end of a period of wall-clock time.
 pub(super) type Span = (SystemTime, SystemTime);
 
 pub(super) fn sending_span(phase: &Phase) -> Span {
@@ -64,6 +67,7 @@ impl Checkpoints {
     /// Returns the servers' side of the window that best covers a part, and the span of that window.
     pub(super) fn window(&self, (start, end): Span) -> (Window, Span) {
         let middle = start + end.duration_since(start).unwrap_or_default() / 2;
+        // The window starts at a checkpoint before the middle of the part, and ends at one after it.
         let split = self
             .checkpoints
             .partition_point(|checkpoint| checkpoint.at < middle);
@@ -149,12 +153,12 @@ impl RequestLog {
     }
 }
 
-/// Returns the fraction of `span` that lies within `window`.
-pub(super) fn overlap(span: Span, window: Span) -> f64 {
-    let Ok(common) = span.1.min(window.1).duration_since(span.0.max(window.0)) else {
+/// Returns the fraction of the first span that lies within the second.
+pub(super) fn overlap((start, end): Span, (window_start, window_end): Span) -> f64 {
+    let Ok(common) = end.min(window_end).duration_since(start.max(window_start)) else {
         return 0.0;
     };
-    let length = span.1.duration_since(span.0).unwrap_or_default();
+    let length = end.duration_since(start).unwrap_or_default();
     if length.is_zero() {
         1.0
     } else {

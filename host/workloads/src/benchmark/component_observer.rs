@@ -1,4 +1,7 @@
 //! `servers.observer`: the user's components, or one that the plugin names, over the periods that the plugin chooses.
+//!
+//! A *component* is a program, such as etcd, whose CPU, memory and metrics are scraped. A period may belong to a *part*, a
+//! named section of the benchmark. *Single requests* are those of the plugin outside its loads and bulk operations.
 
 mod plugin_component;
 
@@ -137,6 +140,7 @@ impl Components {
         let observer = Observer::start(target, specs, shutdown)
             .map_err(|error| failure("failed", format!("{error:#}")))?;
         let deadline = Instant::now() + BASELINE_TIMEOUT;
+        // `first` stays open, so it also receives the readings of each retry.
         let first = observer.open().await;
         let mut retry = None;
         while !first.has_readings() {
@@ -184,6 +188,7 @@ impl ObserverHandle for PluginObserver {
         if let (Components::User(observation), None, Some(_)) =
             (&self.components, &self.part, objects)
         {
+            // For the user's components and no part, the count also applies to the results of the whole run.
             *observation.objects.lock() = objects;
         }
         self.stop();

@@ -1,5 +1,8 @@
 //! `run.impact`, `run.diagnose` and `run.report-diagnosis`: selects a benchmark's data for [`kperf_monitoring::diagnosis`], and
 //! converts the results to the records of the plugin interface.
+//!
+//! A *part* is a named section of a benchmark: the loads and bulk operations with that name, and the results whose
+//! `part` label has that value.
 
 use std::{
     collections::VecDeque,
@@ -47,8 +50,8 @@ pub(super) struct Diagnoser {
     targets_simulator: bool,
     /// Whether runners share each load.
     is_split: bool,
-    /// The details of the latest diagnoses, each with its added times. The record that a plugin passes back to
-    /// `report-diagnosis` has no field for them.
+    /// The API server's stage times of the latest diagnoses. The record that a plugin passes back to `report-diagnosis`
+    /// has no field for them, so they are looked up by the added seconds of all components.
     diagnosed_stages: Mutex<VecDeque<(Vec<f64>, StageTimes)>>,
 }
 
@@ -252,7 +255,9 @@ impl Diagnoser {
 
     async fn window(&self, phases: &[MeasuredPhase]) -> Result<Window, Failure> {
         let spans = phases.iter().map(|phase| span(&phase.report));
-        let part = spans.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)));
+        let part = spans.reduce(|(start, end), (next_start, next_end)| {
+            (start.min(next_start), end.max(next_end))
+        });
         let (mut window, bounds) = self
             .servers
             .window(part.unwrap_or((UNIX_EPOCH, UNIX_EPOCH)))

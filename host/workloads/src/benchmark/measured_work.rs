@@ -1,4 +1,5 @@
-//! Fits the run's [`Period`] to a benchmark's loads and bulks.
+//! Fits the run's [`Period`] to a benchmark's loads and bulks. The period is the time that the scraped metrics of the whole
+//! run cover. The *costs* of a component are its resource usage in the period, divided by the requests or objects.
 //!
 //! The period starts with the plugin. It opens again if the first measured work follows a set-up, and closes provisionally
 //! when the plugin announces its cleanup. This module also counts the requests that belong to no phase, because the costs of
@@ -83,7 +84,7 @@ impl WorkTracker {
         }
     }
 
-    /// Follows the user's set-up, which may install the observed components.
+    /// Call this after the user's set-up, which may install the observed components.
     pub(super) async fn open_period(&self, opening: Opening) {
         if self.benchmark.is_dry_run() {
             return;
@@ -91,6 +92,7 @@ impl WorkTracker {
         self.session.retries().clear();
         self.has_unmeasured_work.store(false, Relaxed);
         self.period.open_provisionally(opening).await;
+        // A plugin that marks the end of its own set-up confirms the start later, with its first measured work.
         let is_marked = self.benchmark.plugin.manifest().declarations.setup.marked;
         if !is_marked && *self.stage.lock() != Stage::SettingUp {
             self.period.confirm_start();
@@ -156,7 +158,7 @@ impl WorkTracker {
     pub(super) async fn enter_cleanup(&self) {
         let stage = *self.stage.lock();
         match stage {
-            _ if Arc::strong_count(&self.running) > 1 => self.add_unmeasured_work(),
+            _ if self.has_running_work() => self.add_unmeasured_work(),
             Stage::Starting | Stage::Writing | Stage::Measuring => {
                 *self.stage.lock() = Stage::CleaningUp;
                 self.period.close_provisionally().await;
@@ -165,7 +167,11 @@ impl WorkTracker {
         }
     }
 
-    /// Precedes a write outside a load or a bulk.
+    fn has_running_work(&self) -> bool {
+        Arc::strong_count(&self.running) > 1
+    }
+
+    /// Call this before a write outside a load or a bulk.
     pub(super) async fn start_single_write(&self) {
         let stage = *self.stage.lock();
         if matches!(stage, Stage::Starting | Stage::AfterNodePool) {
@@ -176,7 +182,7 @@ impl WorkTracker {
         }
     }
 
-    /// Precedes the creation or the deletion of a node pool, whose requests are partly those of kwok.
+    /// Call this before the creation or the deletion of a node pool, whose requests are partly those of kwok.
     pub(super) async fn start_node_pool_work(&self) {
         self.add_unknown_requests();
         let stage = *self.stage.lock();
@@ -218,7 +224,7 @@ impl WorkTracker {
         self.has_unmeasured_work.store(true, Relaxed);
     }
 
-    /// Follows the end of the plugin, when the period cannot be opened again.
+    /// Call this after the plugin has ended, when the period cannot be opened again.
     pub(super) fn report_unmeasured_work(&self) {
         let is_only_setup = *self.stage.lock() == Stage::SettingUp;
         if self.period.is_monitored() && (is_only_setup || self.has_unmeasured_work.load(Relaxed)) {

@@ -33,11 +33,11 @@ const MAX_RECORDED_VALUES: usize = 100_000;
 #[derive(Default)]
 pub(super) struct ObjectLatencies {
     measured: Vec<BoundedLatency>,
-    /// The further samples of a latency recorder.
+    /// The samples of a latency recorder beyond [`MAX_RECORDED_VALUES`].
     rounded: TimeHistogram,
     /// The upper bound of each object that finished without a sample.
     untimed_ns: Vec<Option<u64>>,
-    /// The further such objects of a latency recorder.
+    /// The number of untimed objects beyond [`MAX_RECORDED_VALUES`].
     further_untimed: u64,
     /// The other objects without a sample.
     absent: MissingSamples,
@@ -54,6 +54,7 @@ impl ObjectLatencies {
             let RelatedCreations { known, possible } =
                 recorder.with_phases(|phases| count_creations(phases, &creations, run_start));
             absent.possibly_failed = possible.possibly_absent_objects(existing);
+            // A selector might have excluded the objects whose creation failed, so they are only possibly missing.
             if creations.is_filtered {
                 absent.possibly_failed += known.possibly_absent_objects(existing);
             } else {
@@ -91,7 +92,8 @@ impl ObjectLatencies {
             LatencySample::Exact(ns) => self.rounded.record(ns),
             LatencySample::Bounded(latency) => self.rounded.record(latency.upper_ns),
             LatencySample::Untimed(upper_ns) if !self.untimed_ns.is_empty() => {
-                // The report has only the highest bound.
+                // The report has only the highest bound, so the first entry can stand for this object too. If either bound
+                // is unknown, so is the highest.
                 self.untimed_ns[0] = self.untimed_ns[0].zip(upper_ns).map(|(a, b)| a.max(b));
                 self.further_untimed += 1;
             }

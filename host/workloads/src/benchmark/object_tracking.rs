@@ -1,4 +1,7 @@
 //! `kperf:benchmark/tracking`: starts the trackers of `kperf_cluster::object_tracking` for a plugin.
+//!
+//! A tracker watches objects, and timestamps their *milestones*, such as a pod being scheduled. A wait also accepts two
+//! reserved names: `present` waits until at most a number of objects exist, and `gone` until that many have been deleted.
 
 mod handle;
 mod latency;
@@ -419,7 +422,8 @@ impl PluginTracker {
     fn progress_counter(&self) -> u64 {
         let counts = self.named.tracker.counts();
         if self.selection.is_pods() {
-            counts.seen + (counts.seen - counts.alive) + counts.reached.iter().sum::<u64>()
+            let deleted = counts.seen - counts.alive;
+            counts.seen + deleted + counts.reached.iter().sum::<u64>()
         } else {
             counts.events
         }
@@ -433,6 +437,7 @@ impl PluginTracker {
     /// Returns once the pods that a wait depends on cannot start.
     async fn wait_for_permanent_stall(&self, count: u64) -> Failure {
         loop {
+            // The number of pods that the wait can do without.
             let spare = match self.named.tracker.counts().seen.saturating_sub(count) {
                 // The diagnosis counts pods, and a spare workload may own any number of them.
                 1.. if !self.selection.is_pods() => u64::MAX,

@@ -64,11 +64,13 @@ pub(super) async fn run_plugin(host: &Arc<Host>, run: &Run) -> PluginOutcome {
     };
     let outcome = tokio::select! {
         outcome = wait_for_plugin(plugin, &run.job.stop) => outcome,
+        // The other branches run alongside the plugin.
         () = shared.progress.show() => PluginOutcome::Interrupted,
         () = host.tracking.warn_if_unschedulable() => PluginOutcome::Interrupted,
         () = outages.run() => PluginOutcome::Interrupted,
         () = stalls.run() => PluginOutcome::Interrupted,
     };
+    // A failed threshold of the plugin overrides its passing verdict.
     let outcome = match outcome {
         PluginOutcome::Returned(verdict) if verdict.passed => {
             let failed = shared.recorder.failed_threshold();

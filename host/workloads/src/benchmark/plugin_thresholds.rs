@@ -1,4 +1,7 @@
 //! The thresholds that a plugin passes to the host: those of a part of the run, and those of its loads.
+//!
+//! A *part* is a named section of a benchmark: the loads and bulk operations with that name, and the results whose
+//! `part` label has that value. The *options* of a threshold are its window and `abort`.
 
 use std::sync::{
     Arc,
@@ -38,7 +41,7 @@ pub(super) struct PluginThresholds {
 }
 
 impl PluginThresholds {
-    /// Fails if the host cannot evaluate or store the thresholds.
+    /// Fails if the host cannot evaluate or store the thresholds. Also records whether one of them can abort.
     pub(super) fn check(&self, specs: &[ThresholdSpec]) -> Result<(), Failure> {
         let can_abort = specs.iter().any(ThresholdSpec::can_abort);
         self.can_abort.fetch_or(can_abort, Ordering::Relaxed);
@@ -66,6 +69,7 @@ impl PluginThresholds {
         }
     }
 
+    /// Registers the thresholds of a part that need data from while it runs. The others need only [`Self::evaluate`].
     pub(super) fn monitor(&self, part: String, expressions: &[String]) -> Result<(), Failure> {
         if part.len() > MAX_PART_BYTES {
             return Err(failure(
@@ -103,7 +107,8 @@ impl PluginThresholds {
         self.planned.describe_metrics(&mut report);
         self.live.add_distributions(&mut report, &phases, &specs);
         let monitored = self.live.add_part_results(part, &mut report);
-        if part.is_empty() {
+        let is_validation = part.is_empty();
+        if is_validation {
             self.check(&specs)?;
         } else if let Some(spec) = specs
             .iter()
@@ -124,11 +129,12 @@ impl PluginThresholds {
             let spec = specs.find(|spec| spec.expression() == result.expression);
             result.measured.is_some() || spec.is_some_and(|spec| spec.has_value(&report))
         };
-        if !part.is_empty() {
+        if !is_validation {
             self.parts.record(part, &report, &explanations, has_value);
         }
         let status = |result: &Threshold| ThresholdStatus::of(result);
-        // A preset has several results.
+        // A preset, such as `kubernetes-api-slos`, has several results. The worst one stands for it: statuses are ordered
+        // from worst to best, and the highest ratio of value to limit breaks a tie.
         let worst_results = specs.iter().filter_map(|spec| {
             let expanded = spec.expand(&report);
             let results = report.thresholds.iter().zip(&explanations);

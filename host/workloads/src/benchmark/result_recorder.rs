@@ -84,16 +84,20 @@ struct RecorderState {
     unevaluated_threshold: Option<String>,
     /// The plugin has reported that its failure is only an inconclusive result.
     is_inconclusive: bool,
+    /// The single values in all distributions.
     values: usize,
+    /// The rows in all object tables.
     rows: usize,
     /// Per-second records, each with the name of its phase.
     seconds: Vec<(Arc<str>, Second)>,
+    /// The entries that exceeded a limit.
     dropped: u64,
     /// The name of the loads whose load generator self-check counts for the result. `None` means all loads.
     deciding_part: Option<String>,
 }
 
 impl RecorderState {
+    /// Returns `fits`, and counts the entry as dropped if it is false.
     fn admit(&mut self, fits: bool) -> bool {
         if !fits {
             self.dropped += 1;
@@ -179,6 +183,7 @@ impl Recorder {
     ) {
         let mut state = self.state.lock();
         match &*name {
+            // Up to `kperf:benchmark` 0.1.7, a plugin passes the subject of its next finding as a document.
             NEXT_SUBJECT => state.next_subject = Some(text),
             reserved if reserved.starts_with(HOST_DOCUMENT_PREFIX) => {}
             _ => state.add_document(name, truncate_labels(labels), text),
@@ -190,6 +195,7 @@ impl Recorder {
         self.state.lock().add_finding(finding, None);
     }
 
+    /// Does nothing and returns false if the run has a finding with the same code already.
     pub(crate) fn add_finding_once(&self, severity: Severity, code: &str, message: &str) -> bool {
         let is_same = |finding: &report::Finding| finding.code == code;
         let mut state = self.state.lock();

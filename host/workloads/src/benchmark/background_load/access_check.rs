@@ -74,7 +74,9 @@ impl AccessCheck {
         let policy = self.session.gate().access().policy;
         let (phases, _) = self.preparer.prepare(request)?;
         discover_kinds(&phases, &self.target, self.setup.definition());
-        let mut writes = load::preview::writes(&phases, 1, &policy.grants);
+        // The phases are already scaled to the load of all runners.
+        let runners = 1;
+        let mut writes = load::preview::writes(&phases, runners, &policy.grants);
         writes.remove_new_objects(|name| policy.run_namespaces().any(|own| own == name));
         let mut inspector = Inspector::new(self.session.cluster().clone(), INSPECTION_TIMEOUT)
             .during(self.session.run());
@@ -139,17 +141,9 @@ impl AccessCheck {
             missing.grants.retain(|grant| grant.namespace().is_some());
         }
         let needed = Vec::from_iter(missing.grants);
-        let may_create = |namespace: &&str| {
-            namespace.contains(run)
-                || format!("create:namespaces@{namespace}")
-                    .parse()
-                    .is_ok_and(|grant| {
-                        access
-                            .policy
-                            .missing_grants_of(Caller::Generator, &[grant])
-                            .is_empty()
-                    })
-        };
+        let may_create =
+            |namespace: &&str| namespace.contains(run) || has_grant_to_create(namespace, access);
+        // The policy as it will be once the benchmark owns every namespace that it may create.
         let mut predicted = access.policy.clone();
         if let Some(ownership) = &mut predicted.ownership {
             let namespaces = needed
@@ -161,4 +155,15 @@ impl AccessCheck {
         missing.grants = predicted.missing_grants_of(Caller::Generator, &needed);
         missing
     }
+}
+
+fn has_grant_to_create(namespace: &str, access: &Access) -> bool {
+    format!("create:namespaces@{namespace}")
+        .parse()
+        .is_ok_and(|grant| {
+            access
+                .policy
+                .missing_grants_of(Caller::Generator, &[grant])
+                .is_empty()
+        })
 }

@@ -26,6 +26,7 @@ struct Usage {
     clients: u64,
     /// Pods or processes.
     runners: u64,
+    /// All loads so far. Unlike the other counts, it is never released.
     started: u64,
 }
 
@@ -80,68 +81,40 @@ impl LoadLimits {
             ..Usage::default()
         };
         let runners = u64::from(runners);
-        let (reserved, runner_limit) = match senders {
-            Senders::InProcess { conns, clients } => {
-                let reserved = Usage {
-                    conns: conns.into(),
-                    clients: clients.into(),
-                    ..base
-                };
-                (reserved, ("concurrent runners", MAX_PODS))
-            }
-            Senders::Processes => (
-                Usage { runners, ..base },
-                ("concurrent local runner processes", MAX_PROCESSES),
-            ),
-            Senders::Pods => (Usage { runners, ..base }, ("concurrent runners", MAX_PODS)),
+        let reserved = match senders {
+            Senders::InProcess { conns, clients } => Usage {
+                conns: conns.into(),
+                clients: clients.into(),
+                ..base
+            },
+            Senders::Processes | Senders::Pods => Usage { runners, ..base },
         };
-        let checks = [
-            ("runners in one load", 0, runners, MAX_RUNNERS_PER_LOAD),
-            (
-                "loads in one run",
-                usage.started,
-                reserved.started,
-                MAX_LOADS_PER_RUN,
-            ),
-            (
-                "concurrent loads",
-                usage.loads,
-                reserved.loads,
-                MAX_CONCURRENT_LOADS,
-            ),
-            (
-                runner_limit.0,
-                usage.runners,
-                reserved.runners,
-                runner_limit.1,
-            ),
-            (
-                "concurrent connections",
-                usage.conns,
-                reserved.conns,
-                MAX_CONNS.into(),
-            ),
-            (
-                "concurrent clients",
-                usage.clients,
-                reserved.clients,
-                MAX_CLIENTS.into(),
-            ),
-        ];
-        for (resource, used, additional, max) in checks {
-            let total = used.saturating_add(additional);
+        let (runner_resource, max_runners) = match senders {
+            Senders::Processes => ("concurrent local runner processes", MAX_PROCESSES),
+            Senders::InProcess { .. } | Senders::Pods => ("concurrent runners", MAX_PODS),
+        };
+        let check = |resource: &str, total: u64, max: u64| {
             if total > max {
-                return Err(failure(
-                    "invalid",
-                    format!("load `{load}`: {total} {resource} exceed the limit of {max}"),
-                ));
+                let message =
+                    format!("load `{load}`: {total} {resource} exceed the limit of {max}");
+                return Err(failure("invalid", message));
             }
-        }
-        usage.started += reserved.started;
-        usage.loads += reserved.loads;
-        usage.conns += reserved.conns;
-        usage.clients += reserved.clients;
-        usage.runners += reserved.runners;
+            Ok(())
+        };
+        let total = Usage {
+            loads: usage.loads.saturating_add(reserved.loads),
+            conns: usage.conns.saturating_add(reserved.conns),
+            clients: usage.clients.saturating_add(reserved.clients),
+            runners: usage.runners.saturating_add(reserved.runners),
+            started: usage.started.saturating_add(reserved.started),
+        };
+        check("runners in one load", runners, MAX_RUNNERS_PER_LOAD)?;
+        check("loads in one run", total.started, MAX_LOADS_PER_RUN)?;
+        check("concurrent loads", total.loads, MAX_CONCURRENT_LOADS)?;
+        check(runner_resource, total.runners, max_runners)?;
+        check("concurrent connections", total.conns, MAX_CONNS.into())?;
+        check("concurrent clients", total.clients, MAX_CLIENTS.into())?;
+        *usage = total;
         Ok(LoadPermit {
             usage: Arc::clone(&self.0),
             reserved,

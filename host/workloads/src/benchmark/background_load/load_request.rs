@@ -64,6 +64,7 @@ impl RequestParser {
         }
     }
 
+    /// Also reports the profile's warnings, and records its `cleanup: true` for the run.
     pub(super) fn parse_load_request(
         &self,
         name: String,
@@ -83,6 +84,7 @@ impl RequestParser {
         // The plugin has built the specs, so their positions mean nothing to the user.
         let without_position = of_file.chain(of_specs.cloned()).filter_map(|warning| {
             let problem = warning.problem()?;
+            // For example, `specs[0].rate` becomes `rate`.
             let (_, key) = problem.path.split_once('.').unwrap_or_default();
             Some(warning.with_message(format!("{key}: {}", problem.message)))
         });
@@ -195,6 +197,7 @@ pub(super) fn parse_profile(
         .profile
         .resolve()
         .map_err(|error| invalid_load(name, error))?;
+    // `common.thresholds` includes the thresholds of the specs, so only a surplus is at the top level.
     let in_specs = parsed
         .profile
         .specs

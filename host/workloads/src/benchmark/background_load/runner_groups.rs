@@ -6,6 +6,9 @@
 //! Runners' requests bypass this process, so its gate cannot deny them. A group with a third-party plugin
 //! therefore starts only if the benchmark's grants cover every permission that the profile needs. Pods get a service
 //! account with exactly those permissions.
+//!
+//! If the user has *split* the loads (`--runners N`), N runners share each load. They start in advance, and wait on
+//! *standby* until the load is *released*. Otherwise the plugin chooses the number, and each runner sends the whole profile.
 
 mod group_load;
 
@@ -59,9 +62,10 @@ use crate::{
     },
 };
 
-/// Maximum number of raw exchanges to record, as (all runners, one runner). The kperf result needs them to list errors.
+/// Maximum number of raw exchanges to record in all runners together. The kperf result needs them to list errors.
 /// Longer loads only count errors by class, unless the user requests raw data.
-const MAX_RAW_EXCHANGES: (u64, u64) = (1_000_000, 100_000);
+const MAX_RAW_EXCHANGES: u64 = 1_000_000;
+const MAX_RAW_EXCHANGES_PER_RUNNER: u64 = 100_000;
 /// This many exchanges always fit into one part of a runner's report.
 const EXCHANGES_PER_PART: u64 = 20_000;
 /// The distributions that the run takes from the group's report, for each phase.
@@ -130,7 +134,8 @@ impl GroupLoads {
         work: MeasuredWork,
     ) -> Result<Box<dyn LoadHandle>, Failure> {
         self.prepare_standby(placement).await?;
-        // Runners on standby wait for the baselines. Other runners start at the time that they have agreed on.
+        // Opening the measured period scrapes the baselines of the servers and components. Runners on standby wait for
+        // that. Other runners start at the time that they have agreed on, so the period opens at that time.
         let (before_release, at_start) = match self.benchmark.split_between {
             Some(_) => (work.period_to_open.clone(), None),
             None => (None, work.period_to_open.clone()),
@@ -197,23 +202,7 @@ impl GroupLoads {
         if matches!(placement, Placement::Local(_)) {
             self.parser.warn_about_denials(group.phases()).await;
         }
-        let has_trusted_generators = group
-            .phases()
-            .iter()
-            .flat_map(|phase| &phase.generators)
-            .all(|generator| generator.plugin.is_trusted());
-        for grant in &group.grants {
-            // Only the runners' service account gets this permission. Their generators need the same grants as in this
-            // process, where the built-in generators of a built-in benchmark need none.
-            if self.benchmark.plugin.is_trusted() && has_trusted_generators
-                || self.benchmark.has_user_profile && grant.to_string() == "impersonate:users"
-            {
-                continue;
-            }
-            self.session
-                .authorize_grant(grant)
-                .map_err(to_plugin_failure)?;
-        }
+        self.authorize_grants(&group)?;
         let (ready_tx, ready_rx) = oneshot::channel();
         let (release_tx, release_rx) = oneshot::channel();
         let stop = StopSignal::new();
@@ -260,6 +249,31 @@ impl GroupLoads {
         })
     }
 
+    /// Fails unless the benchmark may pass the group's grants on to its runners.
+    fn authorize_grants(&self, group: &Group) -> Result<(), Failure> {
+        let has_trusted_generators = group
+            .phases()
+            .iter()
+            .flat_map(|phase| &phase.generators)
+            .all(|generator| generator.plugin.is_trusted());
+        // Only the runners' service account gets the permissions. Their generators need the same grants as in this
+        // process, where the built-in generators of a built-in benchmark need none.
+        if self.benchmark.plugin.is_trusted() && has_trusted_generators {
+            return Ok(());
+        }
+        for grant in &group.grants {
+            // As in a load test, `as` in the user's own profile needs no grant.
+            let is_users_impersonation =
+                self.benchmark.has_user_profile && grant.to_string() == "impersonate:users";
+            if !is_users_impersonation {
+                self.session
+                    .authorize_grant(grant)
+                    .map_err(to_plugin_failure)?;
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn warn_about_late_intervals(&self, runners: u32) {
         if matches!(self.benchmark.runners, Some(Placement::Cluster { .. }))
             && runners > MAX_PROMPT_PODS
@@ -279,6 +293,7 @@ impl GroupLoads {
         }
     }
 
+    /// Makes the runners send their intervals during the load, if the load is split or a threshold needs them.
     /// A benchmark whose loads the user has split expects them to behave like loads of this process.
     fn configure_streaming(&self, group: &mut Group, request: &LoadRequest) {
         let is_split = self.benchmark.split_between.is_some();
@@ -329,6 +344,7 @@ impl GroupLoads {
         }
     }
 
+    /// Builds the group of a load as if from a runner group file, and records its grants and warnings for the run.
     async fn prepare(
         &self,
         placement: &Placement,
@@ -360,10 +376,11 @@ impl GroupLoads {
         if let Some(parts) = parts.filter(|_| !wants_raw) {
             file["reportParts"] = parts.into();
         }
+        let is_lenient = false;
         let file = profile::parse_group(
             &file.to_string(),
             &request.base_path,
-            false,
+            is_lenient,
             &Overrides::default(),
         );
         let mut file = file.map_err(|error| invalid(&error))?;
@@ -466,7 +483,7 @@ fn report_parts(resolved: &ResolvedProfile, runners: u32) -> Option<u64> {
         .iter()
         .fold(0_u64, |sum, total| sum.saturating_add(*total));
     let overall = per_runner.saturating_mul(runners.into());
-    let fits = overall <= MAX_RAW_EXCHANGES.0 && per_runner <= MAX_RAW_EXCHANGES.1;
+    let fits = overall <= MAX_RAW_EXCHANGES && per_runner <= MAX_RAW_EXCHANGES_PER_RUNNER;
     fits.then_some(1 + per_runner / EXCHANGES_PER_PART)
 }
 

@@ -61,15 +61,17 @@ impl BulkIntervals {
         let activity = self.observer.take();
         let progress = self.observer.progress().filter(|_| !is_last);
         let progress = progress.unwrap_or_default();
-        let next = (Instant::now(), progress.backlog);
+        let now = Instant::now();
+        let next = (now, progress.backlog);
         let (start, earlier_backlog) = std::mem::replace(&mut *self.current.lock(), next);
-        let length = next.0 - start;
+        let length = now - start;
         let series = activity.series;
         let sent: u64 = series.iter().map(|series| series.sent).sum();
         let sum = |name: &str| -> u64 {
             let counts = series.iter().filter_map(|series| series.counters.get(name));
             counts.sum()
         };
+        // An action that became due in this interval has either started or joined the backlog.
         let scheduled =
             (activity.started_actions + progress.backlog).saturating_sub(earlier_backlog);
         let mut interval = Interval {

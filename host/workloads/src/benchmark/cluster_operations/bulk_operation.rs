@@ -1,4 +1,6 @@
 //! A benchmark's bulk operation: validates and forwards its operations, and reports its measurements as a phase.
+//!
+//! A bulk consists of *actions*, each a list of operations on objects. The rate and the in-flight limit count actions.
 
 use std::{
     sync::Arc,
@@ -88,6 +90,7 @@ impl Bulks {
         options: BulkOptions,
         accounting: Accounting,
     ) -> Result<Box<dyn BulkHandle>, Failure> {
+        // The check fails only in a dry run.
         if self.guard.check_can_modify().is_err() {
             return Ok(Box::new(DryRunBulk(Arc::clone(&self.guard))));
         }
@@ -160,7 +163,8 @@ impl PendingPhase {
             outcome.phase.counters.insert(counter::DROPPED, 0);
         }
         // Without a schedule to catch up with, every pause lowers the rate.
-        if !self.options.scheduled && self.options.rate_per_sec == 0.0 && self.work.is_some() {
+        let is_unpaced = !self.options.scheduled && self.options.rate_per_sec == 0.0;
+        if is_unpaced && self.work.is_some() {
             let pauses = self.recorder.pauses.total();
             outcome.generator_lag = pauses.saturating_sub(self.earlier_pauses);
         }

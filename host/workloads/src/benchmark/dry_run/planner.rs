@@ -1,4 +1,6 @@
 //! Turns the declarations of a plugin into the plan of its run.
+//!
+//! *Intents* are the requests that the real run would send, with the permissions that they need.
 
 use std::collections::BTreeSet;
 
@@ -136,7 +138,10 @@ fn add_load(plan: &mut Plan, name: &str, phases: &[PreparedPhase]) {
         discover_kinds(phases, &cluster.server, &plan.setup);
     }
     let heading = format!("plan of load {name}:");
-    let (text, intents) = load::preview::describe(&heading, phases, 1, plan.cluster.is_some());
+    // The phases are already scaled to the load of all runners.
+    let runners = 1;
+    let (text, intents) =
+        load::preview::describe(&heading, phases, runners, plan.cluster.is_some());
     plan.description.push(text);
     plan.intents.merge(&intents);
 }
@@ -174,10 +179,13 @@ fn add_runners(
         run_namespace: plan.setup.namespace().map(str::to_owned),
         ..Policy::default()
     };
+    let in_benchmark = true;
     // The preview of the load has reported a generator that fails.
     let grants: Vec<Grant> = loads
         .iter()
-        .filter_map(|(_, phases)| service_account_grants(Vec::new(), &policy, phases, true).ok())
+        .filter_map(|(_, phases)| {
+            service_account_grants(Vec::new(), &policy, phases, in_benchmark).ok()
+        })
         .flat_map(|(grants, _)| grants)
         .collect();
     plan.add_runner_pods(namespace, &grants, accepts_commands)

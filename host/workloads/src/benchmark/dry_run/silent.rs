@@ -44,8 +44,8 @@ pub(in crate::benchmark) fn declarations_on_simulator(
 
 /// Returns the writes that the plugin declares in a silent dry run, and those of its loads.
 ///
-/// A failed dry run is no reason to ask: the real run reports a failure that recurs, and checks each write and
-/// each load before it is sent.
+/// A failed dry run is no reason to ask the user for consent: the real run reports a failure that recurs, and checks
+/// each write and each load before it is sent.
 pub fn writes(
     job: &Job,
     benchmark: &Benchmark,
@@ -62,9 +62,11 @@ pub fn writes(
     intents.has_unexamined_loads |=
         dry_run.ending != Ending::Passed || !benchmark.plugin.is_trusted();
     intents.remove_new_objects(|name| name.contains(&dry_run.run_id));
+    // The phases are already scaled to the load of all runners.
+    let runners = 1;
     for (_, specs) in &declared.loads {
         discover_kinds(specs, &target.server, &job.setup);
-        intents.merge(&load::preview::writes(specs, 1, grants));
+        intents.merge(&load::preview::writes(specs, runners, grants));
     }
     if benchmark.pools.removes_eks_tolerations {
         eks::add_intents(&mut intents);

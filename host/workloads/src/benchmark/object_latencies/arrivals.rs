@@ -1,5 +1,7 @@
 //! Groups the latencies of a distribution by the arrival of their objects: into the periods of the report, and into the windows
 //! of thresholds. Memory does not grow with the number of objects.
+//!
+//! An object *arrives* when it or its change is requested. An `arrival_ns` of 0 means that the time is unknown.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -84,6 +86,7 @@ impl SlidingWindow {
             *self.cohorts.first_key_value()?.0,
             *self.cohorts.last_key_value()?.0,
         );
+        // Skip the empty windows: start with the first one that contains the step `first`.
         let start = self.next.max((first + 1).saturating_sub(STEPS_PER_WINDOW));
         let end = start + STEPS_PER_WINDOW;
         let is_only_window = start == 0 && until_ns == u64::MAX;
@@ -151,7 +154,7 @@ impl Arrivals {
         }
     }
 
-    /// Returns the next window that has none of the `pending` objects. With `None`, no further object will arrive.
+    /// Returns the next window that ends before the oldest pending object arrived. With `None`, no further object will arrive.
     pub(super) fn pop_window(&mut self, oldest_pending_ns: Option<u64>) -> Option<ObjectWindow> {
         let until_ns = oldest_pending_ns.map_or(u64::MAX, |ns| self.since_origin(ns));
         self.windows

@@ -98,7 +98,8 @@ impl LatencyReporter {
             latencies: Some(ObjectLatencies::default()),
             pending: Vec::new(),
             unstarted: 0,
-            started: (Instant::now(), SystemTime::now()),
+            started: Instant::now(),
+            start_time: SystemTime::now(),
             name,
             labels,
             reporter: self.clone(),
@@ -116,7 +117,9 @@ pub(in crate::benchmark) struct LatencyRecorder {
     pending: Vec<ObjectLatency>,
     /// The planned objects that are neither ended nor pending.
     unstarted: u64,
-    started: (Instant, SystemTime),
+    started: Instant,
+    /// The same instant on the clock of the pause detector.
+    start_time: SystemTime,
     reporter: LatencyReporter,
     _permit: Option<OwnedSemaphorePermit>,
 }
@@ -130,8 +133,8 @@ impl LatencyRecorder {
                 labels: self.labels.clone(),
                 ..window.description
             };
-            let pause = self.reporter.recorder.pauses.max_since(self.started.1);
-            let live = oldest_pending_ns.map(|_| (self.started.0.elapsed(), pause));
+            let pause = self.reporter.recorder.pauses.max_since(self.start_time);
+            let live = oldest_pending_ns.map(|_| (self.started.elapsed(), pause));
             self.reporter
                 .thresholds
                 .observe_object_window(&window, live);
@@ -152,7 +155,7 @@ impl LatencyRecorder {
             times: TimeHistogram::default(),
             unfinished: latencies.absent.unfinished,
             planned,
-            pause: recorder.pauses.max_since(self.started.1),
+            pause: recorder.pauses.max_since(self.start_time),
         };
         if thresholds.monitors(&self.name, part) {
             progress.times = latencies.to_histogram();
@@ -165,7 +168,7 @@ impl LatencyRecorder {
                     }),
             );
         }
-        thresholds.observe_objects(&progress, part, self.started.0.elapsed())
+        thresholds.observe_objects(&progress, part, self.started.elapsed())
     }
 
     fn report(&mut self, latencies: ObjectLatencies) -> Latency {

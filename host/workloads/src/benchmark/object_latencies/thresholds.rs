@@ -65,6 +65,8 @@ impl ObjectLatencies {
         let slow = [self.count_incomplete(), absent.uncreated, absent.failed]
             .into_iter()
             .fold(0, u64::saturating_add);
+        // An untimed object has the lower bound 0. Without an upper bound, it counts as slow in the upper ranking, as does
+        // an object whose creation may have failed.
         let mut lower_ns = self.collect_ns(|latency| latency.lower_ns);
         lower_ns.extend(self.untimed_ns.iter().map(|_| 0));
         let mut upper_ns = self.collect_ns(|latency| latency.upper_ns);

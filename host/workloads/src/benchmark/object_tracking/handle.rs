@@ -1,4 +1,7 @@
 //! The calls of a plugin on its tracker: waits, and the records in the types of the plugin interface.
+//!
+//! A *milestone* is a state of an object that the tracker timestamps. A *burst* is a group of watch events that arrived
+//! together, so the time between its milestones is unknown.
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 

@@ -152,10 +152,12 @@ impl PluginTracker {
         let scope = &self.selection.scope;
         let ledger = self.session.gate().ledger().snapshot();
         let mut namespaces = ledger.entries().map(|entry| entry.namespace);
-        !scope.label_selector.is_empty()
-            || !scope.field_selector.is_empty()
-            || !scope.namespace.is_empty()
-                && namespaces.any(|namespace| !namespace.is_empty() && namespace != scope.namespace)
+        let has_selector = !scope.label_selector.is_empty() || !scope.field_selector.is_empty();
+        let is_namespaced = !scope.namespace.is_empty();
+        has_selector
+            || (is_namespaced
+                && namespaces
+                    .any(|namespace| !namespace.is_empty() && namespace != scope.namespace))
     }
 
     /// Returns `None` if the object predates the measurement. `position` is its position in the tracker.
@@ -172,6 +174,7 @@ impl PluginTracker {
             && matches!(from, StartPoint::Milestone(from) if Some(*from) == self.named.creation_milestone);
         let has_start = matches!(from, StartPoint::Milestone(_)) || self.has_request(object, from);
         Some(match self.latency_ns(object, from, to, clock) {
+            // The object's first event may have been delayed, so the true latency may be higher.
             Some(value_ns) if starts_at_first_event => LatencySample::Bounded(BoundedLatency {
                 value_ns,
                 lower_ns: value_ns,
@@ -183,6 +186,7 @@ impl PluginTracker {
             }),
             Some(value_ns) => LatencySample::Exact(value_ns),
             None if self.is_preexisting(object, from) => return None,
+            // The start is unknown, or the object has finished without usable timestamps.
             None if !has_start || received_ns(object, to).is_some() => {
                 LatencySample::Untimed(self.upper_bound_ns(object, to).filter(|_| is_received))
             }
@@ -191,7 +195,8 @@ impl PluginTracker {
         })
     }
 
-    /// No latency of an object starts before the request that created the object or its owner.
+    /// Returns the earliest time at which a latency of the object can start: that of the request that created the object
+    /// or its owner.
     pub(super) fn requested_ns(&self, object: &ObjectRecord) -> Option<u64> {
         if let Some(created) = self.creation_timestamps(object) {
             return Some(created.sent_ns);

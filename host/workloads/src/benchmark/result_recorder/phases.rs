@@ -1,4 +1,7 @@
 //! Records the phases of a benchmark: its loads and bulk operations.
+//!
+//! A *part* is a named section of a benchmark: the loads and bulk operations with that name, and the results whose
+//! `part` label has that value.
 
 use std::{
     collections::BTreeSet,
@@ -139,8 +142,11 @@ impl Recorder {
     }
 }
 
-/// Leaves only the self-check of the deciding part. The watches of a concurrent load are among the conditions of that part, so
-/// it still matters if they are missing. Thresholds count the dropped requests of every load, so an incomplete count matters too.
+/// Discards the load generator's self-check of every phase outside `part`, the part from which the plugin concludes its
+/// result. Two problems of the other phases still matter:
+///
+/// - Missing watches of a concurrent load, because they are among the conditions under which `part` was measured.
+/// - An incomplete count of dropped requests, because thresholds count those of every load.
 pub(super) fn discard_other_self_checks(phases: &mut [MeasuredPhase], part: &str) {
     let (deciding, others): (Vec<_>, Vec<_>) = phases
         .iter_mut()

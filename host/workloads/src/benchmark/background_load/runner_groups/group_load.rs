@@ -43,6 +43,7 @@ use crate::{
 pub(super) struct GroupLoad {
     pub(super) name: String,
     pub(super) group: Group,
+    /// Whether the benchmark has started the load. Until then, runners on standby wait.
     pub(super) is_released: bool,
     pub(super) classes: Arc<SeriesClasses>,
     pub(super) exporters: IntervalSender,
@@ -52,12 +53,14 @@ pub(super) struct GroupLoad {
     pub(super) progress: Arc<ProgressDisplay>,
     pub(super) cleanup: CleanupOptions,
     pub(super) stop: StopSignal,
-    /// `None` once the runners have been released for other loads.
+    /// The load's share of the limits on runners. `None` once its runners have exited.
     pub(super) permit: Option<LoadPermit>,
+    /// The run's measured period, if it must start when the runners start.
     pub(super) period_to_open: Option<Period>,
 }
 
 impl GroupLoad {
+    /// Runs the group, sends its outcome, and deletes it. `recorded_tx` is dropped once the report has the results.
     pub(super) async fn run(
         mut self,
         mut on_event: impl FnMut(&str, PhaseEvent) + Send,
@@ -84,6 +87,7 @@ impl GroupLoad {
         let result = collected
             .result
             .and_then(|outcome| self.record_outcome(outcome, &collected.stream));
+        // Runners on standby for a load that never started are not missing.
         let is_unused =
             self.group.bundle.plan.is_on_standby && !self.is_released && self.stop.is_stopped();
         if let Err(failed) = &result
@@ -108,12 +112,13 @@ impl GroupLoad {
             return CleanupOutcome::default();
         };
         let has_unread_reports = collected.ending == Ending::UnreadReports && !is_unused;
+        let is_plain = true;
         dispose(
             cluster,
             group,
             self.cleanup,
             has_unread_reports,
-            &LiveView::new(true, &self.group.printer),
+            &LiveView::new(is_plain, &self.group.printer),
         )
         .await
     }
@@ -193,25 +198,7 @@ impl GroupLoad {
                 .add_final_finding(Severity::Error, code::LOAD_RUNNERS, message);
             self.recorder.record(ConditionKind::MissingRunners);
         }
-        // The report derives the results of workflows and the warnings about errors from the phases of the whole run.
-        merged
-            .metrics
-            .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
-        // The run evaluates the user's thresholds. Those of the runners only request distributions.
-        merged.findings.retain(|finding| {
-            !is_derived_finding(finding) && finding.code != code::THRESHOLD_INCONCLUSIVE
-        });
-        // The server's warnings belong to the run, so that several loads do not repeat them.
-        for warning in merged
-            .findings
-            .extract_if(.., |finding| finding.code == code::TARGET_SERVER_WARNING)
-        {
-            self.recorder.add_finding(
-                Severity::Warning,
-                code::TARGET_SERVER_WARNING,
-                warning.message,
-            );
-        }
+        self.remove_run_level_results(&mut merged);
         let phases = to_run_phases(&self.name, &merged);
         if !self.group.bundle.plan.streams_intervals {
             self.export_intervals(&merged, &phases);
@@ -236,6 +223,35 @@ impl GroupLoad {
             reported: count as usize - missing.len(),
             start_skew_seconds: merged.metric(metric::START_SKEW),
         });
+        self.record_results(phases, merged);
+        Ok(outcome)
+    }
+
+    /// Removes the metrics and findings that the run derives or reports itself.
+    fn remove_run_level_results(&self, merged: &mut report::Report) {
+        // The report derives the results of workflows and the warnings about errors from the phases of the whole run.
+        merged
+            .metrics
+            .retain(|metric| !workflow_results::is_derived_from_phases(&metric.name));
+        // The run evaluates the user's thresholds. Those of the runners only request distributions.
+        merged.findings.retain(|finding| {
+            !is_derived_finding(finding) && finding.code != code::THRESHOLD_INCONCLUSIVE
+        });
+        // The server's warnings belong to the run, so that several loads do not repeat them.
+        for warning in merged
+            .findings
+            .extract_if(.., |finding| finding.code == code::TARGET_SERVER_WARNING)
+        {
+            self.recorder.add_finding(
+                Severity::Warning,
+                code::TARGET_SERVER_WARNING,
+                warning.message,
+            );
+        }
+    }
+
+    /// Records the phases, the findings that no phase has taken, and the metrics.
+    fn record_results(&self, phases: Vec<MeasuredPhase>, merged: report::Report) {
         let is_multi_phase = phases.len() > 1;
         for phase in phases {
             self.recorder.add_phase(phase);
@@ -260,7 +276,6 @@ impl GroupLoad {
             self.recorder
                 .add_metric(metric.name, metric.value, metric.unit, labels);
         }
-        Ok(outcome)
     }
 
     /// `phases` are those of `merged`, with their names in the run.
