@@ -1,4 +1,6 @@
 //! Rejects thresholds that can match no result of a load, before the load starts.
+//!
+//! Each `*_problem` function returns the reason to reject a threshold, or `None` if the threshold is acceptable.
 
 mod components;
 mod warnings;
@@ -44,7 +46,7 @@ pub fn distributions() -> impl Iterator<Item = &'static str> {
         .chain(host_metrics::names(Source::LoadDistribution))
 }
 
-/// Examples of thresholds, each with the names that other tools give to its metric.
+/// Examples of thresholds, as a subject and a comparison, each with the names that other tools give to its metric.
 const SYNONYMS: [((&str, &str), &[&str]); 6] = [
     (
         ("response p99", "< 100ms"),
@@ -118,25 +120,15 @@ impl<'a> PlannedLoad<'a> {
             if let Some(problem) = window_problem(threshold, self.interval) {
                 bail!(threshold.unsupported(&problem));
             }
-            let may_be_query =
-                self.has_queries && !threshold.has_statistic() && threshold.load().is_none();
-            let problem = match threshold.metric_name() {
-                Some(_) if may_be_query && threshold.options().is_empty() => None,
-                Some(_) if threshold.is_on_components() => {
-                    component_problem(threshold, self.components, &[])
-                }
-                Some(_) if may_be_query => None,
-                Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
-                None => series_label_problem(threshold),
-            };
-            let has_name = match threshold.metric_name() {
+            let problem = self.subject_problem(threshold);
+            let selects_series_or_workflow = match threshold.metric_name() {
                 Some(name) if !is_series_counter(name) => threshold.is_on_workflows(),
                 _ => threshold.selected_name().is_some(),
             };
             let problem = problem
                 .or_else(|| self.load_problem(threshold))
                 .or_else(|| match threshold.load() {
-                    _ if !has_name => None,
+                    _ if !selects_series_or_workflow => None,
                     None => names.as_ref()?.problem(threshold),
                     load => self.names(load)?.problem(threshold),
                 });
@@ -145,6 +137,22 @@ impl<'a> PlannedLoad<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Checks the metric and the labels of a threshold.
+    fn subject_problem(&self, threshold: &ThresholdSpec) -> Option<String> {
+        let may_be_query =
+            self.has_queries && !threshold.has_statistic() && threshold.load().is_none();
+        match threshold.metric_name() {
+            Some(_) if may_be_query && threshold.options().is_empty() => None,
+            Some(_) if threshold.is_on_components() => {
+                let plugin_components = &[];
+                component_problem(threshold, self.components, plugin_components)
+            }
+            Some(_) if may_be_query => None,
+            Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
+            None => series_label_problem(threshold),
+        }
     }
 
     fn load_problem(&self, threshold: &ThresholdSpec) -> Option<String> {

@@ -1,4 +1,7 @@
 //! The namespace and the set-up that the host provides to a benchmark and its loads.
+//!
+//! The set-up is the objects under the key `setup`. The host creates them before the plugin starts. A *deferred* set-up
+//! is created only while the plugin runs. A *protected* set-up is in namespaces where the plugin needs grants.
 
 use std::{sync::Arc, time::Duration};
 
@@ -78,7 +81,7 @@ impl RunSetup {
         &self.definition
     }
 
-    /// Returns the error of a deferred set-up, which ends the run as it ends a profile.
+    /// Returns the error of a deferred set-up. It ends the run, like a set-up error of a load profile.
     pub(super) fn take_error(&self) -> Option<ExitError> {
         self.error.lock().take()
     }

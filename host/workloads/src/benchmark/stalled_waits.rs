@@ -48,6 +48,8 @@ const MAX_DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(60);
 const CALL_EXPIRY: Duration = Duration::from_secs(3);
 /// Bounds the memory for a plugin's calls, and the requests of one diagnosis.
 const MAX_CALLS: usize = 32;
+/// Calls that start a wait have extra capacity, so that many reads cannot hide the wait.
+const MAX_CALLS_WITH_WAITS: usize = 2 * MAX_CALLS;
 
 /// A call that a waiting plugin repeats.
 #[derive(Debug, PartialEq, Eq)]
@@ -71,6 +73,7 @@ struct State {
     last_progress: Option<Instant>,
     /// The latest problem of the current stall.
     reason: Option<String>,
+    /// Whether a pod can never start, and no other pod may become ready.
     is_permanent: bool,
     /// The number of pods and workloads whose problem is not transient.
     blocked: u64,
@@ -78,6 +81,7 @@ struct State {
 }
 
 impl State {
+    /// A new wait, or a change of a call's `progress`, ends the current stall.
     fn record(&mut self, call: Call, progress: u64, now: Instant) {
         self.calls
             .retain(|recent| now.duration_since(recent.last_called) < CALL_EXPIRY);
@@ -89,7 +93,7 @@ impl State {
             }
             None => {
                 let starts_wait = !matches!(call, Call::Read(_));
-                if has_capacity || (starts_wait && self.calls.len() < 2 * MAX_CALLS) {
+                if has_capacity || (starts_wait && self.calls.len() < MAX_CALLS_WITH_WAITS) {
                     self.calls.push(RecentCall {
                         call,
                         progress,
@@ -203,6 +207,19 @@ struct Investigation {
     interval: Duration,
 }
 
+impl Investigation {
+    /// Backs off, unless only the grace period of a failed image pull keeps the wait from failing.
+    fn schedule_next_diagnosis(&mut self, diagnosis: &StallDiagnosis) {
+        let is_pull_failure = |problem: &PodProblem| problem.persistence == Persistence::ImagePull;
+        if diagnosis.may_progress || !diagnosis.problems.iter().any(is_pull_failure) {
+            self.next_diagnosis = Instant::now() + self.interval;
+            self.interval = (2 * self.interval).min(MAX_DIAGNOSIS_INTERVAL);
+        } else {
+            self.next_diagnosis = Instant::now() + STALL_THRESHOLD;
+        }
+    }
+}
+
 /// Diagnoses the waits that have stalled.
 pub(super) struct StallMonitor {
     session: Arc<Session>,
@@ -251,21 +268,14 @@ impl StallMonitor {
                 diagnosis.problems.extend(partial.problems);
                 diagnosis.may_progress |= partial.may_progress;
             }
-            let is_pull_failure =
-                |problem: &PodProblem| problem.persistence == Persistence::ImagePull;
-            // Back off, unless the end of a grace period is about to decide the wait.
-            if diagnosis.may_progress || !diagnosis.problems.iter().any(is_pull_failure) {
-                current.next_diagnosis = Instant::now() + current.interval;
-                current.interval = (2 * current.interval).min(MAX_DIAGNOSIS_INTERVAL);
-            } else {
-                current.next_diagnosis = Instant::now() + STALL_THRESHOLD;
-            }
+            current.schedule_next_diagnosis(&diagnosis);
             for problem in current.history.update(diagnosis.problems, now) {
                 self.report_pod_problem("pods are not starting:", &problem, &mut reported_reasons);
             }
             let permanent = current.history.permanent(now);
             let any_problem = current.history.current().next().map(|(problem, _)| problem);
             let mut state = self.stalls.0.lock();
+            // Progress during the diagnosis makes its result obsolete.
             if state.last_progress == Some(stalled_since) {
                 state.reason = permanent.or(any_problem).map(PodProblem::to_string);
                 let problems = current.history.current();

@@ -1,4 +1,6 @@
 //! Rejects thresholds that can match no result of a benchmark, and options that cannot have an effect.
+//!
+//! Each `*_problem` function returns the reason to reject a threshold, or `None` if the threshold is acceptable.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -26,6 +28,7 @@ use crate::threshold_validation::{
 pub(super) struct PlannedBenchmark {
     /// Empty if the plugin does not declare its results. A final `*` stands for any text.
     results: Vec<String>,
+    /// The results that are available during the run, so that a threshold on them can abort it.
     live_results: Vec<String>,
     /// The labels whose values the configuration lists.
     labels: BTreeMap<String, Vec<String>>,
@@ -108,7 +111,9 @@ impl PlannedBenchmark {
                 || self.results.iter().any(|declared| matches(declared))
                 || self.has_queries && !threshold.has_statistic());
         if is_host_metric(threshold, name) {
-            return host_metric_problem(threshold, name, true).filter(|_| !may_be_foreign);
+            // A benchmark may start runner groups.
+            let has_runners = true;
+            return host_metric_problem(threshold, name, has_runners).filter(|_| !may_be_foreign);
         }
         if threshold.load().is_some() {
             return Some(format!(
@@ -128,7 +133,8 @@ impl PlannedBenchmark {
         })
     }
 
-    /// Other results, such as those of a query, may have a label of the same name.
+    /// Rejects a label value that the configuration does not list. Checks only the plugin's own results, because other
+    /// results, such as those of a query, may have a label of the same name.
     fn label_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
         let is_own = self
             .results
@@ -169,9 +175,9 @@ impl PlannedBenchmark {
     }
 
     fn options_problem(&self, threshold: &ThresholdSpec, name: &str) -> Option<String> {
-        let needs_plugin =
+        let needs_live_result =
             threshold.is_on_objects() && threshold.can_abort() || threshold.is_on_components();
-        if threshold.options().is_empty() || !needs_plugin {
+        if threshold.options().is_empty() || !needs_live_result {
             return window_problem(threshold, self.interval);
         }
         if !self.live_results.iter().any(|live| live == name) {
