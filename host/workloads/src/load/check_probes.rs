@@ -92,7 +92,7 @@ impl Probes {
         }
         let is_read_only = self.setup_denial.is_some() || self.skipped_writes.is_some();
         let mut allowed = entries.clone();
-        let send = async {
+        let probe_all = async {
             for entry in &entries {
                 let is_same = |other: &WeightedGenerator| name(other) == name(entry);
                 match probe(cluster, entry, is_read_only, run).await {
@@ -117,7 +117,7 @@ impl Probes {
         };
         runtime.block_on(async {
             tokio::select! {
-                () = send => {}
+                () = probe_all => {}
                 () = run.job.stop.stopped() => {}
             }
         });
@@ -183,8 +183,8 @@ fn make_read_only(entry: &mut WeightedGenerator, namespace: &str) -> bool {
     true
 }
 
-/// Sends harmless copies of an operation's requests. Returns the denial, or else the last response. That is empty after
-/// any other failure, which the load measures.
+/// Sends harmless copies of an operation's requests. Fails only if the check must skip the operation. Otherwise
+/// returns the body of the last response, which is empty if that request has failed.
 async fn probe(
     cluster: &Cluster,
     entry: &WeightedGenerator,
@@ -197,22 +197,22 @@ async fn probe(
         let path = format!("/api/v1/namespaces/{namespace}/configmaps/{}-0", run.id);
         requests.push(PreparedRequest::probe(Method::DELETE, &path, Vec::new()));
     }
-    // Some control planes, such as kcp, have no pods. An object of the set-up must exist.
-    let may_be_missing = name(entry) == POD_ADMISSION || is_read_only;
+    // Some control planes, such as kcp, have no pods. A 404 for an object of the set-up is a real error, which the load measures.
+    let skips_if_not_found = name(entry) == POD_ADMISSION || is_read_only;
     // A retry would wait for a service account that no controller creates.
-    let is_final = name(entry) == POD_ADMISSION
+    let skips_retries = name(entry) == POD_ADMISSION
         && try_once(TIMEOUT, cluster.has_controller_manager()).await == Ok(Some(false));
     let mut response = Bytes::new();
     for request in requests {
         let send = async {
-            match is_final {
+            match skips_retries {
                 true => cluster.send_once(&request).await,
                 false => cluster.send(&request).await,
             }
         };
         response = match tokio::time::timeout(TIMEOUT, send).await {
             Ok(Err(failure))
-                if failure.is_denial() || failure.code == Code::NotFound && may_be_missing =>
+                if failure.is_denial() || failure.code == Code::NotFound && skips_if_not_found =>
             {
                 return Err(failure);
             }

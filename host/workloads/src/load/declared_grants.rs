@@ -9,7 +9,7 @@ use kperf_runtime::{Declarations, PluginManifest};
 use serde_json::Value;
 
 /// Returns the grants that a plugin declares for a resolved configuration, or `None` if it has no declaration. If the
-/// plugin is given a `namespace` to work in, that namespace replaces the scope `_run`.
+/// plugin is given a `namespace` to work in, that namespace replaces `_run`, which stands for the run's namespaces.
 pub fn resolve(
     manifest: &PluginManifest,
     config: &Value,
@@ -33,7 +33,8 @@ pub fn resolve(
 /// Omits an empty group, namespace or name. Returns `None` if the verbs or the resource are empty, or if the condition is
 /// empty, 0 or false.
 fn resolve_pattern(pattern: &str, schema: &Value, config: &Value) -> Result<Option<Grant>> {
-    let (pattern, condition) = pattern.split_once('?').unwrap_or((pattern, "1"));
+    const ALWAYS_MET: &str = "1";
+    let (pattern, condition) = pattern.split_once('?').unwrap_or((pattern, ALWAYS_MET));
     if !is_met(condition, schema, config)? {
         return Ok(None);
     }
@@ -41,7 +42,10 @@ fn resolve_pattern(pattern: &str, schema: &Value, config: &Value) -> Result<Opti
     let text = substitute(pattern, schema, config)?;
     let (rest, namespace) = text.split_once('@').unwrap_or((&text, ""));
     let (rest, group) = rest.split_once('.').unwrap_or((rest, ""));
-    if text.is_empty() || rest.starts_with(':') || rest.ends_with(':') || rest.contains(":/") {
+    let lacks_verbs = rest.starts_with(':');
+    // `get:/status` has only a subresource.
+    let lacks_resource = rest.ends_with(':') || rest.contains(":/");
+    if text.is_empty() || lacks_verbs || lacks_resource {
         return Ok(None);
     }
     let mut text = rest.to_owned();

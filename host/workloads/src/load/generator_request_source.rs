@@ -1,5 +1,5 @@
 //! Generator plugins as request sources. Sources are opened per shard and mixed; untrusted plugins are checked by the
-//! gate.
+//! [`Gate`], which denies the requests that no grant allows.
 
 use std::{sync::Arc, time::Duration};
 
@@ -305,9 +305,11 @@ impl GatedSource {
 
     fn check(&mut self, batch: &mut Batch) -> Result<(), SourceError> {
         self.own_objects.on_requests(batch);
+        // The gate denies bodies with owner references or the host's labels. Check a denied batch again, without those
+        // that refer to the generator's own objects.
         self.check_requests(batch).or_else(|_| {
-            let checked = self.own_objects.exempt(batch);
-            self.check_requests(&checked)
+            let without_own_references = self.own_objects.exempt(batch);
+            self.check_requests(&without_own_references)
         })
     }
 

@@ -1,4 +1,5 @@
-//! A load as the workload of a run.
+//! A load as the workload of a run. The run's driver calls the three traits here in order: [`Preflight`] checks the
+//! load, [`Workload`] opens it, and [`Measurement`] connects, sends the requests and builds the report.
 
 use std::{
     sync::Arc,
@@ -45,6 +46,8 @@ use super::{
     preview, required_grants,
 };
 
+/// The number of runners that a preview assumes, because this process sends the whole load.
+const SINGLE_RUNNER: u32 = 1;
 /// A server may close connections that have been idle for this long, so they are reopened before the start.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(45);
 
@@ -119,7 +122,7 @@ impl Load<'_> {
 
 impl Preflight for Load<'_> {
     fn dry_run(self, job: Job, _: &LiveView) -> Result<DryRun, ExitError> {
-        let mut plan = preview::plan(job, &self.phases, 1, "plan:")?;
+        let mut plan = preview::plan(job, &self.phases, SINGLE_RUNNER, "plan:")?;
         if matches!(self.role, Role::Standalone(Preparation::Check(_)))
             && !plan.intents.has_failed()
         {
@@ -158,7 +161,11 @@ impl Preflight for Load<'_> {
     }
 
     fn writes(&self, job: &Job, _: &RunTarget, _: &LiveView) -> Result<Intents, ExitError> {
-        Ok(preview::writes(&self.phases, 1, &job.access.policy.grants))
+        Ok(preview::writes(
+            &self.phases,
+            SINGLE_RUNNER,
+            &job.access.policy.grants,
+        ))
     }
 }
 
@@ -267,10 +274,11 @@ impl Measurement for LoadMeasurement<'_> {
             Role::Standalone(_) => None,
             Role::Runner(member) => member.listener.take(),
         };
-        if run.period.is_monitored()
+        // The class of a series is the labels under which the API server reports its requests.
+        let needs_classes = run.period.is_monitored()
             || !is_standalone
-            || !run.job.thresholds_and_measured().is_empty()
-        {
+            || !run.job.thresholds_and_measured().is_empty();
+        if needs_classes {
             self.connected
                 .runners()
                 .for_each(|runner| runner.set_classes(&run.classes));

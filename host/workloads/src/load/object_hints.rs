@@ -1,4 +1,6 @@
 //! Derives from a generator's templates whether it creates objects, and its warnings about the load.
+//!
+//! A template describes one kind of request. A hint is a key and a value that the generator attaches to a template.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,12 +53,13 @@ impl ObjectHints {
             .templates_with_hint(REPEAT_WARNING_HINT)
             .into_iter()
             .filter(|(template, _)| {
-                let (is_undone, status) = match template.method {
+                // A repeated deletion gets 404, and a repeated creation gets 409.
+                let (is_undone, repeat_status) = match template.method {
                     Method::DELETE => (creates, 404),
                     _ => (deletes, 409),
                 };
                 let expected = template.expect.as_ref();
-                !is_undone && !expected.is_some_and(|statuses| statuses.contains(status))
+                !is_undone && !expected.is_some_and(|statuses| statuses.contains(repeat_status))
             })
             .map(|(template, warning)| {
                 let warning = kperf_text::one_line(warning, MAX_WARNING_BYTES);
@@ -169,7 +172,8 @@ pub(super) fn repetition_warnings(phases: &[PreparedPhase], is_repeated: bool) -
     for phase in phases {
         let entries = phase.generators.iter();
         for key in entries.flat_map(|entry| &entry.object_hints.repeat_warnings) {
-            *counts.entry(key).or_insert(0) += 1 + usize::from(phase.warm_up.is_some());
+            let times_sent = 1 + usize::from(phase.warm_up.is_some());
+            *counts.entry(key).or_insert(0) += times_sent;
         }
     }
     counts

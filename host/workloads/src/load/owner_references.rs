@@ -31,6 +31,7 @@ pub(super) struct OwnObjects {
 
 impl OwnObjects {
     pub(super) fn new(templates: &[Template], run: &str) -> Self {
+        // The captured values are an array. If the capture at index 2 is `/metadata`, the UID is at `/2/uid`.
         let uid_pointer = |template: &Template| {
             let mut captures = template.capture.iter().enumerate();
             let pointer = captures.find_map(|(index, capture)| {
@@ -66,6 +67,7 @@ impl OwnObjects {
     }
 
     pub(super) fn on_outcomes(&mut self, outcomes: &Outcomes) {
+        // `arena` has the captured values of all rows, one after another.
         let mut start = 0;
         for (row, length) in outcomes.capture_len.iter().enumerate() {
             let end = start + *length as usize;

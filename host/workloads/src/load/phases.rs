@@ -103,7 +103,14 @@ fn own_connections(load: &[PreparedPhase]) -> Option<Connections> {
 fn max_auto_conns(load: &[PreparedPhase], max_streams: u32) -> Option<u32> {
     load.iter()
         .filter(|phase| phase.has_auto_conns)
-        .map(|phase| auto_conns(&HeldWatches::new(phase).with_clients(1, 1), max_streams))
+        .map(|phase| {
+            // The layout is not chosen yet, so count the clients as for one connection on one thread.
+            let (conns, shards) = (1, 1);
+            auto_conns(
+                &HeldWatches::new(phase).with_clients(conns, shards),
+                max_streams,
+            )
+        })
         .max()
 }
 
@@ -230,6 +237,7 @@ impl PhaseRunner {
             config.protocol = Protocol::Http1;
             engine = connect(target, &config, stop, description)?;
         }
+        // Only an open connection reveals the server's stream limit, so `conns: auto` may have to reconnect.
         if let Ok(Some(max_streams)) = engine
             .as_ref()
             .map(|engine| engine.connections().max_streams)
@@ -401,7 +409,8 @@ impl PhaseRunner {
         measured
     }
 
-    /// Gives the Poisson arrivals of each phase their own seed. The run's seed occupies only the low 53 bits.
+    /// Gives the Poisson arrivals of each phase their own seed. The run's seed occupies only the low 53 bits, so the
+    /// reversed bits put the phase's number into the unused high bits.
     fn with_seed(&self, phase: &PhaseConfig) -> PhaseConfig {
         let mut phase = phase.clone();
         if let ArrivalProcess::Poisson { seed } = &mut phase.arrivals {
@@ -410,6 +419,7 @@ impl PhaseRunner {
         phase
     }
 
+    /// Returns the settings of a phase, as the report lists them.
     fn settings(&self, phase: &PhaseConfig, result: &PhaseResult) -> Vec<(String, String)> {
         let config = &self.config;
         let format_time = |duration: Duration| {
@@ -495,7 +505,8 @@ impl PhaseRunner {
     }
 }
 
-/// Connects on a separate thread, so that the user can interrupt the wait for an unresponsive server.
+/// Connects on a separate thread, so that the user can interrupt the wait for an unresponsive server. The outer
+/// error is an interruption or a failure of that thread.
 fn connect(
     target: &Target,
     config: &EngineConfig,

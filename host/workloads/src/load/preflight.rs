@@ -240,6 +240,7 @@ async fn describe_missing(cluster: &Cluster, first: &FirstRequest) -> Option<Str
             else {
                 return describe_missing_object(cluster, &resource, namespace, name).await;
             };
+            // The name is random, so report the first of the key space, and only if no other exists either.
             let missing =
                 describe_missing_object(cluster, &resource, namespace, &format!("{prefix}-0"))
                     .await?;

@@ -108,6 +108,7 @@ pub fn prepare_phases(
         let own_connections = resolved.load_connections.get(phases.len()).copied();
         phases.push(PreparedPhase {
             config: config.clone(),
+            // Only the first phase of a load warms up. Each concurrent load has its own connections and one phase.
             warm_up: warm_up.filter(|_| phases.is_empty() || own_connections.is_some()),
             own_connections,
             content_type: resolved.connections(phases.len()).content_type,
@@ -115,7 +116,8 @@ pub fn prepare_phases(
             generators,
         });
     }
-    printer.warn_all(object_hints::repetition_warnings(&phases, false));
+    let is_repeated = false;
+    printer.warn_all(object_hints::repetition_warnings(&phases, is_repeated));
     Ok(phases)
 }
 

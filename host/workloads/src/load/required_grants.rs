@@ -26,8 +26,9 @@ use crate::load::{
     workflow_sampling::{self, UNKNOWN_VALUE},
 };
 
-/// The number of requests to sample, and the batch size.
-const SAMPLE_AND_BATCH_SIZE: (u32, u32) = (2048, 128);
+/// The number of requests to sample.
+const SAMPLE_SIZE: u32 = 2048;
+const BATCH_SIZE: u32 = 128;
 /// Time limit for sampling a slow generator.
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -199,17 +200,15 @@ pub fn missing_grants(
     }
     let started = Instant::now();
     let mut sampled = 0;
-    while sampled < SAMPLE_AND_BATCH_SIZE.0 && started.elapsed() < SAMPLE_TIMEOUT {
-        let batch = source
-            .next(SAMPLE_AND_BATCH_SIZE.1)
-            .map_err(to_exit_error)?;
+    while sampled < SAMPLE_SIZE && started.elapsed() < SAMPLE_TIMEOUT {
+        let batch = source.next(BATCH_SIZE).map_err(to_exit_error)?;
         sampled += batch.count;
         let record_step = &mut |_: usize, template: &Template, path: &str, _: &[u8]| {
             record_request(&gate, template, path)
         };
         // A workflow may reject the simulated responses and still work with those of a server.
         let steps = workflow_sampling::complete_iterations(&mut *source, &batch, record_step);
-        // A reactive generator receives no responses here.
+        // A generator that waits for responses receives none here, so its batch is empty.
         if steps.is_err() || batch.done || batch.count == 0 {
             break;
         }

@@ -4,6 +4,9 @@
 //! A generator that only reads or deletes is not wrapped. The requests of a generator that only updates or patches are
 //! not inspected: the engine reports the rare response `201 Created`. A collection is recorded when a request has
 //! finished, so the cleanup never searches a path that the server rejected.
+//!
+//! An *upsert* is an apply or an update, which creates its object if that is missing. An *untracked* object has no run
+//! label, so the cleanup cannot find it. The *ledger* is the run's record of the collections that the cleanup searches.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -97,7 +100,7 @@ struct TemplateState {
     edited_body: Option<Bytes>,
     /// The field manager that results from the template's own user agent.
     field_manager: Option<String>,
-    /// Most requests repeat the path.
+    /// The result for the latest path. Most requests repeat the path.
     latest: Option<InspectedPath>,
     /// The collection of the latest request without the label, so that most requests take no lock.
     recorded: Option<Collection>,
@@ -138,7 +141,10 @@ impl TrackedSource {
             if !inspects_requests || !state.is_inspected() {
                 // The template stands for all of its requests.
                 tracker.record_write(state, &effect, &template.body);
-                state.untracked = state.untracked.saturating_mul(u64::MAX);
+                if state.untracked > 0 {
+                    // Its requests are not counted, so any number of them may create an untracked object.
+                    state.untracked = u64::MAX;
+                }
                 state.has_unlabelled_upserts = state.method == Method::PUT;
             } else if let Effect::Create(collection) = &effect
                 && !tracker.labeller.is_labelled(&template.body)
@@ -277,10 +283,11 @@ impl Tracker {
         let body = if body.is_empty() { &default_body } else { body };
         let mut new_body = None;
         if let Effect::Create(collection) = &inspected.effect {
-            let is_labelled = uses_edited_body || self.labeller.is_labelled(body) || {
+            let was_labelled = uses_edited_body || self.labeller.is_labelled(body);
+            if !was_labelled {
                 new_body = self.labeller.label(body, &collection.resource);
-                new_body.is_some()
-            };
+            }
+            let is_labelled = was_labelled || new_body.is_some();
             state.add_request(collection, is_labelled);
         } else {
             self.record_write(state, &inspected.effect, body);
@@ -461,6 +468,8 @@ impl Source for TrackedSource {
         self.source.take_counters()
     }
 
+    /// Records what the engine knows about a request that may create an object, and counts the created objects.
+    ///
     /// If a template has both labelled and untracked requests, an object may count as both.
     fn on_creation(&mut self, template: u32, path: &str, creation: Creation) {
         let Some(state) = self.states.get_mut(template as usize) else {

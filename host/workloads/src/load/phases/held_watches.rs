@@ -27,17 +27,22 @@ const MAX_DOWNTIME_RATIO: f64 = 0.5;
 /// The held watches that the generators of a phase plan.
 pub(super) struct HeldWatches<'a> {
     phase: &'a PreparedPhase,
-    /// The shares and the number of watches of each generator that has only held watches.
-    entries: Vec<(u32, u32)>,
-    /// The names of the series of these generators.
+    entries: Vec<WatchGenerator>,
+    /// The names of the series of the generators in `entries`.
     series: BTreeSet<String>,
+}
+
+/// A generator that has only held watches.
+struct WatchGenerator {
+    shares: u32,
+    watches: u32,
 }
 
 impl PreparedPhase {
     /// Returns the lowest number of watches that one of the generators holds, if any holds watches.
     pub fn min_held_watches(&self) -> Option<u32> {
         let entries = HeldWatches::new(self).entries;
-        entries.into_iter().map(|(_, watches)| watches).min()
+        entries.into_iter().map(|entry| entry.watches).min()
     }
 }
 
@@ -52,7 +57,10 @@ impl<'a> HeldWatches<'a> {
                 let watches = count_requests(&mut *source)?;
                 let templates = source.templates().iter();
                 series.extend(templates.map(|template| template.series.clone()));
-                Some((entry.shares, watches))
+                Some(WatchGenerator {
+                    shares: entry.shares,
+                    watches,
+                })
             })
         };
         let generators = phase.generators.iter();
@@ -66,7 +74,7 @@ impl<'a> HeldWatches<'a> {
     }
 
     fn count(&self) -> u32 {
-        self.entries.iter().map(|(_, watches)| watches).sum()
+        self.entries.iter().map(|entry| entry.watches).sum()
     }
 
     /// Returns the phase's configuration with a client for each watch. If the watches would take all clients of a mixed
@@ -77,17 +85,16 @@ impl<'a> HeldWatches<'a> {
         if is_mixed && config.clients <= self.count() {
             config.clients += self.count();
         }
-        // Generators divide their watches evenly among the shards, but clients follow their connections.
+        // Generators divide their watches evenly among the shards, but clients follow their connections: client `n` uses
+        // connection `n % conns`, and connection `c` belongs to shard `c % shards`.
         for shard in 0..shards.min(conns) {
             let share = |watches: u32| watches / shards + u32::from(shard < watches % shards);
-            let watches: u32 = self
-                .entries
-                .iter()
-                .map(|(_, watches)| share(*watches))
-                .sum();
+            let watches: u32 = self.entries.iter().map(|entry| share(entry.watches)).sum();
             if watches > 0 {
                 let mut clients = (0..u32::MAX).filter(|client| client % conns % shards == shard);
-                let last = clients.nth((watches - 1 + u32::from(is_mixed)) as usize);
+                // A mixed load needs one more client in the shard, for its other requests.
+                let needed = watches + u32::from(is_mixed);
+                let last = clients.nth((needed - 1) as usize);
                 config.clients = config.clients.max(last.map_or(0, |client| client + 1));
             }
         }
@@ -119,8 +126,9 @@ impl<'a> HeldWatches<'a> {
         let by_duration = config.duration.map(|duration| duration.as_secs_f64());
         let length = by_total.into_iter().chain(by_duration).reduce(f64::min)?;
         let total_shares: f64 = generators.iter().map(|entry| f64::from(entry.shares)).sum();
-        let (_, watches) = self.entries.iter().find(|(shares, watches)| {
-            seconds_of(f64::from(watches - 1) * total_shares / f64::from(*shares))
+        // With 1 of 10 shares, a generator gets every tenth request, so its 100th watch is request 990.
+        let WatchGenerator { watches, .. } = self.entries.iter().find(|entry| {
+            seconds_of(f64::from(entry.watches - 1) * total_shares / f64::from(entry.shares))
                 .is_none_or(|last_start| last_start > length * MAX_START_RATIO)
         })?;
         Some(format!(

@@ -1,5 +1,8 @@
 //! Samples the requests of a generator from a separate instance. Nothing is sent, and the instances of the real run are
 //! not affected.
+//!
+//! The result is [`Intents`]: the API operations that the load would perform. A *round* examines the load once, with new
+//! seeds. A *reactive* generator chooses its requests from earlier responses.
 
 use std::{
     collections::BTreeMap,
@@ -92,6 +95,7 @@ pub(super) fn sample_all(
     let end = Instant::now() + TIMEOUT;
     let mut sample = |phase: &PreparedPhase, entry: &WeightedGenerator| {
         let now = Instant::now();
+        // Each of the remaining entries gets an equal part of the remaining time.
         let deadline = now + end.saturating_duration_since(now) / remaining.max(1);
         remaining = remaining.saturating_sub(1);
         let sampler = Sampler {
@@ -146,7 +150,7 @@ impl Sampler<'_> {
             sample.intents.mark_sampled();
             let requests = sample.examined();
             caveats.push(format!("only a sample of {requests} requests was examined"));
-        } else if let Some(requests) = self.repeat(&mut sample) {
+        } else if let Some(requests) = self.add_further_rounds(&mut sample) {
             sample.intents.mark_sampled();
             caveats.push(format!(
                 "this generator targets different objects on each run, so the run may modify or delete existing objects that \
@@ -195,7 +199,7 @@ impl Sampler<'_> {
 
     /// Adds further rounds after a complete first round. Returns the number of requests in all rounds if the rounds
     /// differ.
-    fn repeat(&self, sample: &mut Sample) -> Option<u64> {
+    fn add_further_rounds(&self, sample: &mut Sample) -> Option<u64> {
         let mut existing = sample.intents.clone();
         remove_new_objects(&mut existing, self.run());
         if self.coverage == Coverage::Plan || !existing.may_affect_existing() {
@@ -263,6 +267,7 @@ impl Sampler<'_> {
             MAX_REQUESTS_FOR_KINDS
         };
         let mut steps = WorkflowSteps::new(&self.entry.location, run);
+        // If a whole batch of a repetitive generator spares the existing objects, the later batches are taken to do so too.
         let mut may_end_early = self.covers_only_changes() && is_repetitive;
         loop {
             let limit = (total.min(budget) - sample.requests).min(BATCH_SIZE) as u32;
@@ -324,7 +329,7 @@ impl Sampler<'_> {
         }
     }
 
-    /// Counts the next arrivals that are scheduled within the phase, up to `limit`.
+    /// Counts the next arrivals that are scheduled within the phase, up to `limit`. Sets `is_last` if no more follow.
     fn arrivals(
         &self,
         source: &mut dyn Source,
@@ -391,7 +396,7 @@ impl Sampler<'_> {
     }
 }
 
-/// Adds up to `limit` requests to `intents`, and returns their number.
+/// Adds up to `limit` requests to `intents`, and returns their number. Sets `is_last` if the generator is done.
 fn take(
     source: &mut dyn Source,
     limit: u32,

@@ -1,4 +1,7 @@
-//! Adds the later steps of workflows to the intents of a load.
+//! Adds the later steps of workflows to the intents of a load, which are the API operations that its preview lists.
+//!
+//! The responses are simulated, so a path has a placeholder for each value that only the server knows. If a step may change
+//! an existing object that a placeholder names, the preview cannot list that object and records a failure.
 
 use std::collections::BTreeMap;
 
