@@ -1,5 +1,5 @@
 //! Deletes runner groups and their objects, and the namespace with the last group: for `rg delete`, and in the cleanup
-//! of a run.
+//! of a run. A [`Tombstone`] records that a failed group was deleted, so that a later `rg delete` of it succeeds.
 
 use std::time::Duration;
 
@@ -67,7 +67,8 @@ pub fn delete_groups(
 
 /// Prints the progress as lines, because several groups may be deleted concurrently.
 async fn delete_group(cluster: &Cluster, group: &GroupRef, timeout: Duration) -> CleanupReport {
-    with_progress(timeout, true, |on_progress| {
+    let is_plain = true;
+    with_progress(timeout, is_plain, |on_progress| {
         runner_group::delete(cluster, group, timeout, on_progress)
     })
     .await
@@ -145,12 +146,14 @@ pub(super) async fn delete_failed_group(
         Ok(statuses) if statuses.iter().any(|status| status.may_have_reports()) => {
             return CleanupOutcome::default();
         }
+        // If the statuses cannot be read, the group may have reports.
         statuses => CleanupOptions {
             keep: statuses.is_err(),
             timeout,
         },
     };
-    let outcome = dispose(cluster, group, options, false, live).await;
+    let has_unread_reports = false;
+    let outcome = dispose(cluster, group, options, has_unread_reports, live).await;
     if let Some(tombstone) =
         Tombstone::new(target, &group.namespace, &group.name).filter(|_| !options.keep)
     {

@@ -76,7 +76,8 @@ impl LauncherResults {
             .context("invalid results of the launcher")
     }
 
-    /// Sets only the limit on failures if the report has other requests than the launcher's.
+    /// Replaces parts of the runners' merged report with the launcher's. If a runner has reported after the launcher's
+    /// merge, these parts are outdated, and only `failure_limit` is set.
     pub(super) fn apply(
         self,
         report: &mut Report,

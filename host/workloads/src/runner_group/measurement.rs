@@ -1,4 +1,5 @@
-//! A new runner group as the workload of a run.
+//! A new runner group as the workload of a run. [`GroupWorkload`] previews and checks the group. [`GroupMeasurement`] then
+//! starts the runners in the background, waits for them, merges their reports, and deletes or keeps the group.
 
 use std::{rc::Rc, sync::Arc, time::Duration};
 
@@ -239,6 +240,7 @@ impl Measurement for GroupMeasurement {
             on_interrupt: (self.supervision() != Supervision::Detached)
                 .then(|| self.on_interrupt(run)),
             is_timed_from_launch: self.is_timed_from_launch(),
+            // Each group of the command holds one reference to the launcher.
             has_siblings: Rc::strong_count(&self.workload.launcher) > 1,
             stop: run.job.stop.clone(),
             runner_stop: run.job.runner_stop.clone(),
@@ -336,10 +338,10 @@ impl Measurement for GroupMeasurement {
             match self.disposal(run) {
                 Disposal::Leave => CleanupOutcome::default(),
                 Disposal::Keep => deletion::keep(group),
-                Disposal::KeepUnreadReports => {
-                    deletion::dispose(cluster, group, options, true, live).await
+                disposal @ (Disposal::KeepUnreadReports | Disposal::Delete) => {
+                    let has_unread_reports = disposal == Disposal::KeepUnreadReports;
+                    deletion::dispose(cluster, group, options, has_unread_reports, live).await
                 }
-                Disposal::Delete => deletion::dispose(cluster, group, options, false, live).await,
                 Disposal::DeleteIfWithoutReports => {
                     deletion::delete_failed_group(
                         &run.target,

@@ -34,8 +34,9 @@ use crate::load::{
     required_grants,
 };
 
-/// Default number of 700 KiB parts for a runner's report: without and with raw per-request data.
-const DEFAULT_REPORT_PARTS: (u32, u32) = (1, 16);
+/// Default number of 700 KiB parts for a runner's report.
+const DEFAULT_REPORT_PARTS: u32 = 1;
+const DEFAULT_REPORT_PARTS_WITH_RAW_DATA: u32 = 16;
 const DEFAULT_READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Settings that override or extend the group's file.
@@ -155,33 +156,7 @@ pub fn prepare(
     // Check the cheap settings first: opening thousands of generators takes long.
     let mut profile = file.profile.clone();
     let mut components = collect_components(&mut profile, plugins)?;
-    // The set-up, observation, thresholds and grants are for the whole group, not for each runner.
-    profile.common.setup.clear();
-    profile.common.observe = None;
-    profile.common.thresholds.clear();
-    if file
-        .profile
-        .common
-        .thresholds
-        .iter()
-        .any(ThresholdSpec::needs_api_calls)
-    {
-        // The preset makes the runners report their latencies by API call. They do not evaluate it.
-        profile
-            .common
-            .thresholds
-            .extend(ThresholdSpec::parse(API_SLOS_PRESET));
-    }
-    profile.common.grants.clear();
-    // An unused variable may be a secret of the set-up, which the runners do not need.
-    for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
-        if request_config::is_generator(&entry.plugin.name())
-            && let Some(config) = &mut entry.config
-        {
-            let files = file.profile.files(plugins.loader());
-            request_config::remove_unused_variables(config, &|path| files.read(path).ok());
-        }
-    }
+    remove_launcher_settings(&mut profile, &file.profile, plugins);
     let profile = profile
         .to_yaml(&resolved)
         .context("cannot write the load profile for the runners")
@@ -200,17 +175,18 @@ pub fn prepare(
         ..Access::for_user_profile(user_grants(&file, &options))
             .with_run_namespace(file.profile.created_namespace())
     });
-    if options.access.is_none() {
+    let in_benchmark = options.access.is_some();
+    if !in_benchmark {
         access.policy.enforces_baseline = options.enforces_baseline;
         if required_grants::has_third_party_generator(&phases) {
             access.confine_pods();
         }
         setup.set_pod_security(&access.policy)?;
     }
-    if options.access.is_none() && !access.targets_simulator {
+    if !in_benchmark && !access.targets_simulator {
         required_grants::check_grants(&phases, &access)?;
     }
-    let (given, in_benchmark) = (user_grants(&file, &options), options.access.is_some());
+    let given = user_grants(&file, &options);
     let (grants, gaps) = service_account_grants(given, &access.policy, &phases, in_benchmark)?;
     warnings.extend(gaps.into_iter().filter(|_| file.service_account.is_none()));
 
@@ -231,9 +207,9 @@ pub fn prepare(
     plan.namespace = setup.namespace().map(str::to_owned);
     plan.raw_data = options.raw_data;
     plan.report_parts = file.report_parts.unwrap_or(if options.raw_data {
-        DEFAULT_REPORT_PARTS.1
+        DEFAULT_REPORT_PARTS_WITH_RAW_DATA
     } else {
-        DEFAULT_REPORT_PARTS.0
+        DEFAULT_REPORT_PARTS
     });
     let ready_timeout = options
         .ready_timeout
@@ -253,6 +229,36 @@ pub fn prepare(
         file,
         options,
     })
+}
+
+/// Removes the settings that the runners do not need from `profile`, which is their copy of `original`.
+fn remove_launcher_settings(profile: &mut Profile, original: &Profile, plugins: &Plugins) {
+    // The set-up, observation, thresholds and grants are for the whole group, not for each runner.
+    profile.common.setup.clear();
+    profile.common.observe = None;
+    profile.common.thresholds.clear();
+    if original
+        .common
+        .thresholds
+        .iter()
+        .any(ThresholdSpec::needs_api_calls)
+    {
+        // The preset makes the runners report their latencies by API call. They do not evaluate it.
+        profile
+            .common
+            .thresholds
+            .extend(ThresholdSpec::parse(API_SLOS_PRESET));
+    }
+    profile.common.grants.clear();
+    // An unused variable may be a secret of the set-up, which the runners do not need.
+    for entry in profile.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
+        if request_config::is_generator(&entry.plugin.name())
+            && let Some(config) = &mut entry.config
+        {
+            let files = original.files(plugins.loader());
+            request_config::remove_unused_variables(config, &|path| files.read(path).ok());
+        }
+    }
 }
 
 /// Collects the files that the generators have read, and records their paths in the plan.
@@ -363,7 +369,9 @@ impl Group {
             user_grants(&self.file, &self.options),
             &self.bundle.plan.access,
         );
-        if let Ok((grants, _)) = service_account_grants(given, &access.policy, &self.phases, false)
+        let in_benchmark = false;
+        if let Ok((grants, _)) =
+            service_account_grants(given, &access.policy, &self.phases, in_benchmark)
         {
             self.grants = grants;
         }

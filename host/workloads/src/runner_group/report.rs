@@ -27,8 +27,11 @@ pub(super) fn build(
         stop_reason,
         Some(StopReason::Signal | StopReason::Timeout(_))
     );
-    if is_stopped && measured.missing.take().is_some() && measured.report.is_completed() {
-        measured.report.ended = EndState::Interrupted.to_string();
+    if is_stopped {
+        let had_missing_runners = measured.missing.take().is_some();
+        if had_missing_runners && measured.report.is_completed() {
+            measured.report.ended = EndState::Interrupted.to_string();
+        }
     }
     Ok(measured)
 }
@@ -100,6 +103,7 @@ fn add_live_thresholds(
         .findings
         .retain(|finding| finding.code != code::THRESHOLD_WINDOW);
     run.thresholds.add_results(report);
+    // A threshold with options, such as a window, is a live threshold.
     run.job.thresholds.retain(|spec| spec.options().is_empty());
     let live_specs = planned
         .into_iter()

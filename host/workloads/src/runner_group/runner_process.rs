@@ -52,6 +52,7 @@ use super::{
 use crate::load::{GroupMember, Load, Role, job_from_profile, phases::PreparedPhase};
 
 const REPORT_FILE: &str = "report.json";
+const PLUGIN_MEMORY_MIB: u64 = 256;
 /// Interval for checking that the parent process still exists.
 const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -211,6 +212,7 @@ fn measure(
                 _ => Exit::Failure.with_error(error),
             })?;
         status.ready_unix_us = unix_us();
+        // Runners on standby ignore the agreed time, and wait for the launcher's command.
         if plan.is_on_standby {
             return runtime.block_on(async {
                 tokio::select! {
@@ -274,10 +276,11 @@ fn build_job(
     plan: &Plan,
     live: &LiveView,
 ) -> Result<(Job, Vec<PreparedPhase>), ExitError> {
-    let mut plugins =
-        Plugins::with_memory(&runner.invocation.plugins, 256).or_exit(Exit::Failure)?;
+    let mut plugins = Plugins::with_memory(&runner.invocation.plugins, PLUGIN_MEMORY_MIB)
+        .or_exit(Exit::Failure)?;
     let path = runner.work_dir.join(PROFILE_FILE);
-    let parsed = profile::read(&path, false, &Overrides::default()).or_exit(Exit::Usage)?;
+    let lenient = false;
+    let parsed = profile::read(&path, lenient, &Overrides::default()).or_exit(Exit::Usage)?;
     live.warn_all(&parsed.warnings);
     let mut profile = parsed.profile;
     let copies = plan

@@ -123,7 +123,7 @@ impl RunningGroup {
             on_ready();
             std::future::pending().await
         };
-        // `StopSignal::end` is only a command to the runners.
+        // Only an interruption or an abort terminates the runners. `StopSignal::end` reaches them as a command instead.
         let forward_stop = async {
             stop.interrupted().await;
             terminate.stop();
@@ -150,6 +150,7 @@ impl RunningGroup {
         status
     }
 
+    /// On `stop`, terminates the runners and waits briefly for their reports. Returns false if reports may still arrive.
     async fn wait_for_reports(
         &mut self,
         stop: &StopSignal,

@@ -1,4 +1,8 @@
 //! The launcher's side of the coordination: it sums the runners' intervals, and stops the runners.
+//!
+//! The launcher and the runners exchange messages through a [`Store`]. The first [`SAMPLE_SIZE`] runners are the *sample*,
+//! which posts at the shortest period in a group of any size. Each runner also evaluates the aborting thresholds on its own
+//! requests. That *estimate* stops the load if the sums of the whole group would arrive too late.
 
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
@@ -58,7 +62,8 @@ impl StreamSummary {
 }
 
 impl Coordinator<'_> {
-    /// Passes the events of the whole group to `on_event`, from `started` until `finished`.
+    /// Passes the events of the whole group to `on_event`, from `started` until `finished`. Also returns the result of
+    /// `finished`, which is false if reports may still arrive.
     pub(crate) async fn run(
         &self,
         started: impl Future,
@@ -110,7 +115,7 @@ impl Coordinator<'_> {
             }
             self.send(Command::Stop).await;
         } else {
-            // Without commands, runners can only be terminated.
+            // Without commands, runners can only be terminated, so a regular end becomes an interruption.
             self.stop.stopped().await;
             self.stop.stop();
         }
@@ -178,8 +183,9 @@ impl Coordinator<'_> {
             if message.has_failed && runner < SAMPLE_SIZE {
                 failed.insert(runner);
             }
-            let is_quorum = 2 * failed.len() >= SAMPLE_SIZE as usize;
-            if message.has_aborted || !is_timely && is_quorum && !message.is_last {
+            let has_half_of_sample_failed = 2 * failed.len() >= SAMPLE_SIZE as usize;
+            let sample_decides = !is_timely && has_half_of_sample_failed && !message.is_last;
+            if message.has_aborted || sample_decides {
                 summary.estimated_abort.stop();
             }
             self.classes.import(message.classes);
@@ -213,6 +219,7 @@ async fn read_queue(
         post_period
     };
     let (mut acknowledged, mut next, mut silence) = (Vec::new(), 0, Duration::ZERO);
+    // Spread the reads of all runners over the period.
     let mut delay = period * runner / count;
     loop {
         let is_done = timeout(delay, done.stopped()).await.is_ok();

@@ -22,21 +22,31 @@ struct PhaseSums {
     pending: BTreeMap<Position, TimedEvent>,
     /// The latest event of each runner.
     received: BTreeMap<u32, Position>,
+    /// The latest sum that has been returned.
     completed: Option<Position>,
-    /// The latest pause of each runner, and the part of its length that has not passed again since.
-    pauses: BTreeMap<u32, (Duration, Duration)>,
+    /// The latest pause of each runner.
+    pauses: BTreeMap<u32, Pause>,
+}
+
+/// A time in which a runner sent nothing, as its send lag shows.
+#[derive(Default)]
+struct Pause {
+    length: Duration,
+    /// For how much longer the runner's intervals show this pause. Starts at `length`.
+    remaining: Duration,
 }
 
 impl PhaseSums {
     /// After a pause, a runner catches up with short intervals, which the sums do not show. Its late responses would
-    /// otherwise arrive in a sum without send lag.
+    /// otherwise arrive in a sum without send lag. So a pause of 3 s remains the send lag of the next 3 s of intervals.
     fn carry_pause(&mut self, runner: u32, interval: &mut Interval) {
-        let (pause, remaining) = self.pauses.entry(runner).or_default();
-        *remaining = remaining.saturating_sub(interval.length);
-        if remaining.is_zero() || interval.max_send_lag > *pause {
-            (*pause, *remaining) = (interval.max_send_lag, interval.max_send_lag);
+        let pause = self.pauses.entry(runner).or_default();
+        pause.remaining = pause.remaining.saturating_sub(interval.length);
+        if pause.remaining.is_zero() || interval.max_send_lag > pause.length {
+            pause.length = interval.max_send_lag;
+            pause.remaining = interval.max_send_lag;
         }
-        interval.max_send_lag = *pause;
+        interval.max_send_lag = pause.length;
     }
 }
 

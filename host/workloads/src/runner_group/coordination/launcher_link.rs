@@ -1,4 +1,7 @@
 //! A runner's side of the coordination: it posts its intervals, and follows the launcher's commands.
+//!
+//! The launcher normally decides on an abort, from the intervals of all runners. A runner also evaluates the thresholds on
+//! its own requests, and aborts by itself if one fails while the launcher is unreachable.
 
 use std::{
     pin::pin,
@@ -133,6 +136,7 @@ impl<'a> LauncherLink<'a> {
         };
         let period = post_period(self.store, self.runner, self.plan.count);
         let stagger = self.store.delivery_delay(self.runner);
+        // Spread the messages of all runners over the period.
         let mut due = Instant::now() + period * self.runner / self.plan.count;
         let mut message = Message {
             events: vec![first],
@@ -142,7 +146,7 @@ impl<'a> LauncherLink<'a> {
         loop {
             tokio::select! {
                 biased;
-                // The next message shows whether the launcher is reachable.
+                // Post a failure early, because that post shows whether the launcher is reachable.
                 () = self.failure.stopped(), if !message.has_failed => {
                     message.has_failed = true;
                     due = due.min(Instant::now() + stagger);
@@ -186,6 +190,7 @@ impl<'a> LauncherLink<'a> {
         if timeout(MAX_POST_TIME, &mut post).await.is_ok() {
             return false;
         }
+        // The post is overdue, so a failure before it completes aborts the load.
         tokio::select! {
             () = &mut post => return false,
             () = self.failure.stopped(), if !self.stop.is_stopped() => self.abort(),
