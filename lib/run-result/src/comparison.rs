@@ -22,6 +22,7 @@ pub struct Change<'a> {
     pub name: String,
     /// True for a row of a whole load or distribution, and for a throughput.
     is_main: bool,
+    /// The label `measure`: the compared quantity, such as `mean`, `rate` or `failed`.
     pub measure: &'a str,
     /// The label `verdict`.
     pub verdict: &'a str,
@@ -33,6 +34,7 @@ pub struct Change<'a> {
     pub high: Option<f64>,
     /// True if the metric does not affect the result.
     pub is_informational: bool,
+    /// True if the values are only bounds of the true values.
     is_bound: bool,
 }
 
@@ -131,6 +133,7 @@ pub fn format_interval((low, high): (f64, f64), measure: &str) -> String {
     if is_open_ended((low, high)) {
         return format!("{} or more", format_row_change(low, measure));
     }
+    // Two factors in one direction share the word `higher` or `lower`, and the smaller factor comes first.
     let (from, to) = match (as_factor(low), as_factor(high)) {
         _ if measure == ERROR_RATIO => (format_hundredths(low, ""), high),
         (Some((factor, _)), _) if low > 0.0 => (factor, high),

@@ -72,6 +72,7 @@ impl<'a> LoadImpact<'a> {
             let find = |name| named(report, name).find(|metric| metric.label("load") == load);
             Self {
                 load: load.unwrap_or_default(),
+                // `min` turns NaN into infinity.
                 slowdown: slowdown.value.min(f64::INFINITY),
                 is_degraded: find(metric::INCIDENT_DEGRADED)
                     .is_some_and(|metric| metric.value == 1.0),

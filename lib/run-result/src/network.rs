@@ -53,6 +53,7 @@ impl<'a> Pair<'a> {
         for metric in all.clone() {
             by_pair.entry(key(metric)).or_default().push(metric);
         }
+        // Only the first metric of a pair finds its group, which keeps the order of the report.
         let pairs = all.filter_map(|first| {
             let metrics = by_pair.remove(&key(first))?;
             let find = |name: &str| metrics.iter().copied().find(|metric| metric.name == name);

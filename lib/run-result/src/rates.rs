@@ -121,6 +121,7 @@ fn total_ns<'a>(phases: impl IntoIterator<Item = &'a Phase>, period_ns: fn(&Phas
         .fold(concurrent_ns, u64::saturating_add)
 }
 
+/// Sums the periods of phases, and counts an overlap once.
 fn covered_ns(phases: &[&Phase], period_ns: impl Fn(&Phase) -> u64) -> u64 {
     let mut phases = phases.to_vec();
     phases.sort_by_key(|phase| phase.start_unix_us);
@@ -170,7 +171,10 @@ fn has_gaps(phase: &Phase) -> bool {
     else {
         return false;
     };
-    skew > longest || phase.length_ns as f64 / 1e9 * MIN_EQUAL_RATIO > skew + longest
+    let starts_after_another_ended = skew > longest;
+    // Concurrent runs last no longer than the latest start plus the longest run.
+    let exceeds_concurrent_length = phase.length_ns as f64 / 1e9 * MIN_EQUAL_RATIO > skew + longest;
+    starts_after_another_ended || exceeds_concurrent_length
 }
 
 /// Returns true if the rate and the total of a phase count workflows.
@@ -182,7 +186,7 @@ pub fn has_workflows(phase: &Phase) -> bool {
 /// `None` for a closed loop, and for workflows, whose later requests have no schedule.
 fn offered_rate(phase: &Phase) -> Option<f64> {
     let target = phase.setting("rate").filter(|rate| *rate != "0")?;
-    // The requests that reopen a watch are follow-up steps too.
+    // The counter alone does not indicate a workflow, because the requests that reopen a watch are follow-up steps too.
     if phase.is_bulk() || (has_workflows(phase) && phase.counter("follow_up_steps") > 0) {
         return None;
     }

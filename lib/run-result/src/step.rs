@@ -27,6 +27,7 @@ impl<'a> Step<'a> {
 
     /// Returns the names of the last tries of the highest passing step and of the lowest failing step.
     pub fn bounds(steps: &[Self]) -> Vec<&'a str> {
+        // Among equal values, `max_by` returns the last and `min_by` the first, so the failed steps are reversed.
         let by_value = |a: &&Self, b: &&Self| a.value.total_cmp(&b.value);
         let passed = steps.iter().filter(|step| step.passed).max_by(by_value);
         let is_above =
@@ -53,15 +54,17 @@ impl<'a> Step<'a> {
                 .clone()
                 .find(|name| expression.trim_start().replace('-', "_").starts_with(name))
         };
+        let has_failed_a_step =
+            |expression: &str| steps.iter().any(|step| step.reason.contains(expression));
         let deciding = report
             .metrics
             .iter()
-            .filter(|limit| limit.name == metric::LATENCY_THRESHOLD)
-            .filter_map(|limit| limit.label("expression"))
+            .filter(|threshold| threshold.name == metric::LATENCY_THRESHOLD)
+            .filter_map(|threshold| threshold.label("expression"))
             .filter(|expression| {
                 expression.starts_with("response") || subject(expression).is_some()
             })
-            .min_by_key(|expression| !steps.iter().any(|step| step.reason.contains(expression)));
+            .min_by_key(|expression| !has_failed_a_step(expression));
         match deciding {
             Some(expression) => subject(expression),
             None if report.phases.iter().any(|phase| !phase.is_bulk()) => None,

@@ -74,6 +74,7 @@ impl Point {
     }
 
     fn merge(&mut self, next: Self) {
+        // The mean is weighted by length. A point without a length counts as 1 ms.
         let [own, other] = [*self, next].map(|point| (point.end - point.start).max(1e-3));
         let weight = other / (own + other);
         self.mean = self.mean * (1.0 - weight) + next.mean * weight;
@@ -164,10 +165,13 @@ impl Timeline {
             return;
         }
         let mut timeline = Self::default();
+        // Move the stored timelines out of the report.
         report.documents.retain(|document| {
-            Self::from_document(document)
-                .map(|stored| timeline.append(stored))
-                .is_none()
+            let Some(stored) = Self::from_document(document) else {
+                return true;
+            };
+            timeline.append(stored);
+            false
         });
         timeline.append(self);
         report.documents.push(Document {

@@ -114,7 +114,7 @@ fn estimate_text(row: &Row, cell: &Cell, unit: &str, format: FormatValue) -> Str
     };
     match (cell.estimate, row.runs.first()) {
         (Some(estimate), _) => {
-            // Decimal places end at the third significant digit.
+            // Round to three significant digits, but keep all digits before the decimal point.
             let rounded = format!("{estimate:.2e}").parse().ok();
             let rounded =
                 rounded.filter(|_| estimate.abs() < 1000.0 && !matches!(unit, "ratio" | "percent"));
@@ -129,6 +129,7 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
     let (estimate, interval) = (cell.estimate?, cell.interval?);
     // The interval of a geometric mean is asymmetric. Like benchstat, show its wider side, unless the sides differ much.
     let margin = (interval.high - estimate).max(estimate - interval.low);
+    // The factor by which the interval extends beyond the estimate: 1.5 for a margin of 50%.
     let reach = 1.0 + margin / estimate.abs();
     let is_too_wide = match unit {
         _ if margin == 0.0 && estimate == 0.0 => return None,
@@ -182,7 +183,7 @@ fn change_text(change: Change, is_bound: bool, unit: &str, format: FormatValue) 
 }
 
 impl RunStatus {
-    /// Names the problem of a run that has a reason.
+    /// Names the problem of a run. A run with the status `Ok` has a problem only if its result was inconclusive.
     fn label(self) -> &'static str {
         match self {
             Self::Ok => "inconclusive",
