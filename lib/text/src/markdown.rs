@@ -33,7 +33,8 @@ pub fn markdown(text: &str) -> String {
 pub fn markdown_message(text: &str) -> String {
     let parts: Vec<&str> = text.split('`').collect();
     let mut quoted = parts.iter().skip(1).step_by(2);
-    if parts.len().is_multiple_of(2) || quoted.any(|part| part.trim().is_empty()) {
+    let has_unpaired_backtick = parts.len().is_multiple_of(2);
+    if has_unpaired_backtick || quoted.any(|part| part.trim().is_empty()) {
         return markdown(text);
     }
     let mut message = String::new();

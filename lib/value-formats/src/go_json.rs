@@ -14,7 +14,10 @@ pub fn write<W: io::Write, T: Serialize>(mut writer: W, value: &T) -> io::Result
     let pretty = PrettyFormatter::with_indent(b"  ");
     value.serialize(&mut Serializer::with_formatter(
         &mut writer,
-        GoFormatter(pretty, true),
+        GoFormatter {
+            inner: pretty,
+            escape_html: true,
+        },
     ))?;
     writer.write_all(b"\n")
 }
@@ -40,7 +43,10 @@ pub fn to_string<T: Serialize>(value: &T, style: Style) -> String {
         _ => value
             .serialize(&mut Serializer::with_formatter(
                 &mut bytes,
-                GoFormatter(CompactFormatter, escape_html),
+                GoFormatter {
+                    inner: CompactFormatter,
+                    escape_html,
+                },
             ))
             .map_err(io::Error::from),
     };
@@ -49,18 +55,21 @@ pub fn to_string<T: Serialize>(value: &T, style: Style) -> String {
     text
 }
 
-/// Wraps a formatter to match Go's output. The flag enables HTML escaping.
-struct GoFormatter<F>(F, bool);
+/// Wraps a formatter to match Go's output.
+struct GoFormatter<F> {
+    inner: F,
+    escape_html: bool,
+}
 
 /// Delegates the listed methods to the inner formatter.
-macro_rules! as_pretty {
+macro_rules! delegate {
     ($($name:ident($($argument:ident: $type:ty)?),)+) => {
         $(fn $name<W: io::Write + ?Sized>(
             &mut self,
             writer: &mut W,
             $($argument: $type)?
         ) -> io::Result<()> {
-            self.0.$name(writer, $($argument)?)
+            self.inner.$name(writer, $($argument)?)
         })+
     };
 }
@@ -76,20 +85,20 @@ impl<F: Formatter> Formatter for GoFormatter<F> {
         fragment: &str,
     ) -> io::Result<()> {
         let mut rest = fragment;
-        while self.1
-            && let Some((index, escape)) = rest
+        while self.escape_html
+            && let Some((index, special, escape)) = rest
                 .char_indices()
-                .find_map(|(index, c)| html_escape(c).map(|text| (index, (c, text))))
+                .find_map(|(index, c)| html_escape(c).map(|text| (index, c, text)))
         {
             let (plain, tail) = rest.split_at(index);
             writer.write_all(plain.as_bytes())?;
-            writer.write_all(escape.1.as_bytes())?;
-            rest = tail.strip_prefix(escape.0).unwrap_or_default();
+            writer.write_all(escape.as_bytes())?;
+            rest = tail.strip_prefix(special).unwrap_or_default();
         }
         writer.write_all(rest.as_bytes())
     }
 
-    as_pretty! {
+    delegate! {
         write_char_escape(escape: CharEscape),
         begin_array(),
         end_array(),

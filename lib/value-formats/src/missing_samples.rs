@@ -11,7 +11,8 @@ use crate::start_delay::StartDelay;
 /// A JSON array of [`MissingSamples`].
 pub const DOCUMENT: &str = "missing-samples";
 
-/// Ages are rounded down to fewer digits than this number has, which limits the size of a description.
+/// Ages in milliseconds are rounded down to three significant digits, which limits the size of the document: 12,345
+/// becomes 12,300.
 const AGE_PRECISION: u64 = 1000;
 
 /// The resources whose objects are often created by a controller.
@@ -86,7 +87,10 @@ impl Creations {
     }
 }
 
-/// The `missing` objects of the distribution that are neither unfinished nor pending have finished without a timestamp.
+/// The objects without a sample in one distribution, by reason.
+///
+/// The distribution's own count `missing` includes `unfinished` and `pending`. The rest of that count are objects that
+/// have finished without a timestamp.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MissingSamples {

@@ -54,6 +54,7 @@ fn parse(text: &str) -> Option<(bool, u128)> {
     let amount = amount
         .saturating_add(rounds_up.into())
         .saturating_mul(factor);
+    // `amount` is scaled by 10^EXACT_DIGITS, and the result by 10^3.
     let exponent = exponent.saturating_add(3 - i32::from(EXACT_DIGITS));
     let power = 10_u128.checked_pow(exponent.unsigned_abs());
     let milli = match (amount, power) {
