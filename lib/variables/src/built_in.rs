@@ -122,6 +122,7 @@ pub fn random(seed: u64, index: u64, position: u64, count: u64) -> u64 {
 #[inline]
 pub fn unique(seed: u64, index: u64) -> [u8; 13] {
     let bits = mix64(SplitMix64::new(seed).next_u64().wrapping_add(index));
+    // Base 32, with 5 bits for each character. The first character has only 4 bits, so it is a letter.
     std::array::from_fn(|position| match (bits >> (60 - 5 * position)) as u8 & 31 {
         letter @ 0..26 => b'a' + letter,
         digit => b'2' + (digit - 26),

@@ -1,4 +1,8 @@
 //! Substitutes the variables of a file in values that a plugin renders again, for each object or iteration.
+//!
+//! A variable with a constant value is replaced, and the dollar signs in its value are escaped. A variable whose value
+//! differs between iterations, such as `pod-$index`, is *forwarded*: its references remain, and its definition is added to
+//! the request's `variables`.
 
 use serde_json::{Map, Value};
 
@@ -169,7 +173,7 @@ impl<'a> Rewriter<'a> {
     fn rewrite(&mut self, value: &Value) -> Value {
         map_strings(value, &mut |text| {
             if let [Token::Variable(reference)] = self.variables.tokens(text).as_slice()
-                && let Some(value) = self.constant(reference)
+                && let Some(value) = self.resolve_or_forward(reference)
             {
                 return reference.convert(value);
             }
@@ -182,7 +186,7 @@ impl<'a> Rewriter<'a> {
             return text.to_owned();
         }
         let mut rewritten = String::new();
-        // The offset of the last reference, if nothing follows it yet and it ends with its name.
+        // The offset of the last reference, if nothing follows it yet and it has no braces, like `$index`.
         let mut open_reference = None;
         for token in self.variables.tokens(text) {
             let previous = open_reference.take();
@@ -193,8 +197,8 @@ impl<'a> Rewriter<'a> {
                 }
                 Token::Variable(reference) => reference,
             };
-            if let Some(value) = self.constant(&reference) {
-                // Without braces, the value would become a part of the previous name.
+            if let Some(value) = self.resolve_or_forward(&reference) {
+                // Without braces, the value would become a part of the previous name: `$index` and `a` need `${index}a`.
                 if let Some(offset) = previous {
                     rewritten.insert(offset + 1, '{');
                     rewritten.push('}');
@@ -216,8 +220,9 @@ impl<'a> Rewriter<'a> {
         rewritten
     }
 
-    /// Returns the escaped value of a variable of the file, unless the generator must evaluate the reference.
-    fn constant(&mut self, reference: &Reference<'_>) -> Option<Value> {
+    /// Returns the escaped value of a variable of the file, unless the generator must evaluate the reference. Forwards
+    /// a variable of the file that is not constant.
+    fn resolve_or_forward(&mut self, reference: &Reference<'_>) -> Option<Value> {
         let (name, variables) = (reference.name, self.variables);
         let value = variables
             .values

@@ -98,6 +98,7 @@ pub fn find(document: &Value, path: &[String]) -> Option<Field> {
     if names.starts_with(&["CustomResourceDefinition", "spec", "versions"]) {
         return None;
     }
+    // A document without an `apiVersion` is a patch.
     let is_known = |path: &str| {
         api_version.is_some_and(is_builtin)
             || api_version.is_none() && path == SERVICE_TARGET_PORT
@@ -127,6 +128,7 @@ pub fn find_below_pointer(
     value: &Value,
     path: &[String],
 ) -> Option<Field> {
+    // Wrap `value` in its parents, from the inside out, to get a manifest that `find` can search.
     let mut document = value.clone();
     let mut full_path = path.to_vec();
     let mut remaining = tokens;
@@ -145,6 +147,7 @@ pub fn find_below_pointer(
         remaining = parents;
     }
     let object = document.as_object_mut()?;
+    // `is_manifest` requires the key.
     object.entry("metadata").or_insert(Value::Null);
     for key in ["apiVersion", "kind"] {
         object.insert(key.to_owned(), manifest[key].clone());
