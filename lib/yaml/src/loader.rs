@@ -32,6 +32,8 @@ pub enum Rules {
 pub(crate) const MAX_DEPTH: usize = 128;
 /// Leaves room to embed a document in a report, because JSON parsers stop at [`MAX_DEPTH`].
 const MAX_CORE_DEPTH: usize = 100;
+/// The parser's anchor ID for a node without an anchor.
+const NO_ANCHOR: usize = 0;
 
 impl Rules {
     fn max_depth(self) -> usize {
@@ -150,7 +152,7 @@ impl<'t> Loader<'t> {
                 let copy = self.anchors.expand(anchor, self.path.len(), self.rules);
                 return copy.map_err(to_error);
             }
-            _ => (Content::default(), 0, None),
+            _ => (Content::default(), NO_ANCHOR, None),
         };
         let tag = tag.map(|tag| tag.to_string().into_boxed_str());
         let node = Node {
@@ -158,7 +160,7 @@ impl<'t> Loader<'t> {
             content,
             local_tag: tag.filter(|tag| tag.starts_with('!')),
         };
-        if anchor != 0 {
+        if anchor != NO_ANCHOR {
             self.anchors.insert(anchor, &node);
         }
         Ok(node)
@@ -191,16 +193,14 @@ impl<'t> Loader<'t> {
             let is_plain = matches!(event, Event::Scalar(_, ScalarStyle::Plain, ..));
             let node = self.parse_node(event, position)?;
             let (key, resolved_key) = node.to_key(self.rules)?;
-            let space = (key.strip_prefix(is_non_ascii_space))
-                .or_else(|| key.strip_suffix(is_non_ascii_space))
-                .and_then(|_| key.matches(is_non_ascii_space).next());
-            if let Some(space) = space.filter(|_| is_plain) {
+            if is_plain && let Some(space) = outer_non_ascii_space(&key) {
                 return Err(node.error(&describe_invalid_whitespace(space)));
             }
             self.path.push(PathSegment::Key(key.clone()));
             let (event, value_position) = self.next_event()?;
             let value = self.parse_node(event, value_position)?;
             self.path.pop();
+            // The line of an earlier entry with this key, and whether its value is a mapping.
             let previous = if is_merge {
                 previous_merge.replace((position.0, value.is_map()))
             } else {
@@ -219,6 +219,7 @@ impl<'t> Loader<'t> {
                 });
             }
             if is_merge {
+                // With `Core` and `Go`, the mapping's own keys win over merged keys. With `Kubernetes`, the later key wins.
                 let merged_entries = value.into_merge_entries()?;
                 match self.rules {
                     Rules::Core => merged = merged_entries,
@@ -239,6 +240,7 @@ impl<'t> Loader<'t> {
                 upsert(&mut entries, &mut index_by_key, entry);
             }
         }
+        // Among the merged entries with the same key, the last one wins.
         for entry in merged.into_iter().rev() {
             if !index_by_key.contains_key(&entry.key) {
                 upsert(&mut entries, &mut index_by_key, entry);
@@ -250,6 +252,13 @@ impl<'t> Loader<'t> {
 
 pub(crate) fn describe_excessive_depth(limit: usize) -> String {
     format!("lists and mappings are nested more than {limit} levels deep")
+}
+
+/// Returns the first non-ASCII space of a key that starts or ends with such a space.
+fn outer_non_ascii_space(key: &str) -> Option<&str> {
+    (key.strip_prefix(is_non_ascii_space))
+        .or_else(|| key.strip_suffix(is_non_ascii_space))
+        .and_then(|_| key.matches(is_non_ascii_space).next())
 }
 
 fn is_merge(event: &Event<'_>, rules: Rules) -> bool {

@@ -97,7 +97,7 @@ impl Node {
     }
 
     /// Returns the entries that a merge key (`<<`) with this value adds. If several mappings have the same key, the
-    /// first one wins.
+    /// first mapping wins. Its entries come last in the result, so that they override the others.
     pub(crate) fn into_merge_entries(self) -> Result<Vec<Entry>, YamlError> {
         let error = self.error("the value of `<<` must be a mapping or a list of mappings");
         match self.content {
