@@ -1,4 +1,5 @@
-//! Trackers for the namespaces that a measurement selects.
+//! Trackers for the namespaces that a measurement selects. A tracker makes the host watch objects, and timestamp their
+//! milestones, such as a pod being scheduled.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +10,9 @@ use crate::{measurements::Selector, names::code};
 /// Up to this many namespaces are watched individually. Per-namespace watches need no grant beyond the run's own
 /// namespaces and see only the test's objects.
 const MAX_NAMESPACE_WATCHES: usize = 16;
+
+/// A wait expects no minimum number of objects, only those that its trackers have seen.
+const NO_MIN_COUNT: u64 = 0;
 
 /// The namespaces to watch if a selector has no namespace.
 pub(crate) struct DefaultNamespaces {
@@ -34,6 +38,7 @@ impl DefaultNamespaces {
         }
     }
 
+    /// Returns the namespaces to watch, and whether all other namespaces are included too.
     fn resolve(&self, selector: &Selector) -> (Vec<String>, bool) {
         match &*selector.namespace {
             "" => (self.names.clone(), self.includes_others),
@@ -162,12 +167,19 @@ impl TrackerSet {
 
     /// Waits briefly for late watch events. Some objects may never reach the milestone.
     pub(crate) fn catch_up(&self, milestone: &str) -> Result<(), Failure> {
-        workload::catch_up(self.trackers.iter().map(|tracker| (tracker, milestone, 0)))
+        workload::catch_up(
+            self.trackers
+                .iter()
+                .map(|tracker| (tracker, milestone, NO_MIN_COUNT)),
+        )
     }
 
     /// Waits until all objects have reached the milestone, or until the timeout.
     pub(crate) fn wait(&self, milestone: &str, timeout_ns: u64) -> Result<(), Failure> {
-        let trackers = self.trackers.iter().map(|tracker| (tracker, milestone, 0));
+        let trackers = self
+            .trackers
+            .iter()
+            .map(|tracker| (tracker, milestone, NO_MIN_COUNT));
         workload::wait_for_milestones(trackers, timeout_ns)
     }
 

@@ -1,4 +1,6 @@
 //! Runs steps with phases by submitting the planned actions to the host as bulk operations.
+//!
+//! An action creates, patches or deletes one replica of a phase's bundle, which is a list of object templates.
 
 use std::iter::Peekable;
 
@@ -25,16 +27,23 @@ const IDLE_SLEEP_MS: u64 = 200;
 /// Sleep interval for unpaced bulk operations, where an action starts as soon as it is submitted.
 const UNPACED_IDLE_SLEEP_MS: u64 = 20;
 
-/// A bulk operation and its unsubmitted actions, each as (phase index, action index, scheduled time).
+/// An action that has not been submitted yet.
+struct PendingAction {
+    phase_index: u32,
+    action_index: u32,
+    at_ns: u64,
+}
+
+/// A bulk operation and its unsubmitted actions.
 struct BulkQueue<'a> {
     bulk: Bulk,
-    pending: Peekable<Box<dyn Iterator<Item = (u32, u32, u64)> + 'a>>,
+    pending: Peekable<Box<dyn Iterator<Item = PendingAction> + 'a>>,
     lookahead_ns: u64,
     idle_sleep_ms: u64,
 }
 
 impl<'a> BulkQueue<'a> {
-    fn new(options: &BulkOptions, pending: impl Iterator<Item = (u32, u32, u64)> + 'a) -> Self {
+    fn new(options: &BulkOptions, pending: impl Iterator<Item = PendingAction> + 'a) -> Self {
         let pending: Box<dyn Iterator<Item = _>> = Box::new(pending);
         let (lookahead_ns, idle_sleep_ms) = match options.scheduled {
             true => (LOOKAHEAD_NS, IDLE_SLEEP_MS),
@@ -85,7 +94,11 @@ impl StepRunner<'_> {
             let options = BulkOptions::scheduled(name).in_flight(self.shared.config.in_flight);
             queues.push(BulkQueue::new(
                 &options,
-                slots.map(|slot| (slot.phase, slot.action, slot.at_ns)),
+                slots.map(|slot| PendingAction {
+                    phase_index: slot.phase,
+                    action_index: slot.action,
+                    at_ns: slot.at_ns,
+                }),
             ));
         }
         for closed_loop in plan
@@ -98,7 +111,11 @@ impl StepRunner<'_> {
             let actions = (0..).zip(&closed_loop.earliest_ns);
             queues.push(BulkQueue::new(
                 &BulkOptions::unpaced(name, closed_loop.workers),
-                actions.map(move |(action, at_ns)| (phase, action, *at_ns)),
+                actions.map(move |(action, at_ns)| PendingAction {
+                    phase_index: phase,
+                    action_index: action,
+                    at_ns: *at_ns,
+                }),
             ));
         }
         let pushed = self.push_all(name, phases, plan, &mut queues);
@@ -148,23 +165,27 @@ impl StepRunner<'_> {
         let mut pushed = 0;
         let start_ns = run::now_ns();
         // Scheduled times are relative to a bulk operation's first action, so submit one action to each immediately.
-        let mut batch_size = 1;
+        let mut is_first_round = true;
         loop {
             let elapsed_ns = run::now_ns() - start_ns;
             let mut is_idle = true;
             for queue in &mut *queues {
                 let mut actions = Vec::with_capacity(BATCH_SIZE);
-                let until_ns = match batch_size {
-                    1 => u64::MAX,
-                    _ => elapsed_ns + queue.lookahead_ns,
+                let (batch_size, until_ns) = match is_first_round {
+                    true => (1, u64::MAX),
+                    false => (BATCH_SIZE, elapsed_ns + queue.lookahead_ns),
                 };
-                let mut next_ready = || queue.pending.next_if(|(.., at_ns)| *at_ns <= until_ns);
+                let mut next_ready = || queue.pending.next_if(|action| action.at_ns <= until_ns);
                 while actions.len() < batch_size
-                    && let Some((phase, action_index, at_ns)) = next_ready()
+                    && let Some(PendingAction {
+                        phase_index,
+                        action_index,
+                        at_ns,
+                    }) = next_ready()
                 {
-                    let planned = phases.get(phase as usize).zip(
+                    let planned = phases.get(phase_index as usize).zip(
                         plan.phase_actions
-                            .get(phase as usize)
+                            .get(phase_index as usize)
                             .and_then(|phase_actions| phase_actions.get(action_index as usize)),
                     );
                     if let Some((phase, action)) = planned {
@@ -188,6 +209,7 @@ impl StepRunner<'_> {
                 .iter_mut()
                 .filter_map(|queue| queue.pending.peek().and(Some(queue.idle_sleep_ms)))
                 .min();
+            // After its last action, the step still lasts until its planned end.
             let remaining_ms = ms(plan.end_ns.saturating_sub(elapsed_ns));
             let sleep_ms =
                 sleep_ms.or((remaining_ms > 0).then_some(remaining_ms.min(IDLE_SLEEP_MS)));
@@ -198,7 +220,7 @@ impl StepRunner<'_> {
             if is_idle {
                 run::sleep(sleep_ms)?;
             }
-            batch_size = BATCH_SIZE;
+            is_first_round = false;
         }
     }
 }

@@ -76,6 +76,7 @@ pub struct ApiCallStats {
 
 /// Computes the statistics of each kind of request, sorted slowest first.
 pub fn stats_from_histograms(histograms: &[Answered]) -> Vec<ApiCallStats> {
+    // The buckets of a call map each upper bound in nanoseconds to a cumulative count, so the last count is the total.
     let mut calls: BTreeMap<ApiCall, BTreeMap<u64, u64>> = BTreeMap::new();
     for histogram in histograms {
         // Non-resource requests, such as scrapes of `/metrics`, are not part of the test.
@@ -197,7 +198,7 @@ impl PrometheusResults {
 }
 
 /// Estimates a quantile like Prometheus' `histogram_quantile`. Values are assumed to be uniformly distributed within a
-/// bucket, and values above the last finite bound count as that bound.
+/// bucket, and values above the last finite bound count as that bound. `buckets` maps upper bounds to cumulative counts.
 pub(crate) fn quantile_ns(buckets: &BTreeMap<u64, u64>, q: f64) -> u64 {
     let rank = q * buckets.values().last().copied().unwrap_or(0) as f64;
     let (mut lower_bound_ns, mut count_below) = (0, 0);
