@@ -1,4 +1,6 @@
 //! Churn: deletes and recreates a part of a job's objects in cycles.
+//!
+//! An *entry* is one YAML document of a job's object templates; see [`ObjectEntry`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,7 +69,8 @@ pub(crate) fn run(
                 execution,
                 creation,
                 churn,
-                (cycles + 1, &mut created_in_cycle),
+                cycles + 1,
+                &mut created_in_cycle,
             )?;
         } else if !replace_namespaces(execution, creation, churn)? {
             let message = "churn was skipped: the job created no namespaces";
@@ -122,6 +125,8 @@ fn replace_namespaces(
         .iter()
         .map(|entry| entry.object.repeat_every_n_iterations);
     let block_size = usize::try_from(repeat_intervals.max().unwrap_or(1).max(1)).unwrap_or(1);
+    // Choose whole blocks, starting at a block boundary. With 10 namespaces and blocks of 4, 30% is rounded up to 4
+    // namespaces, which start at position 0 or 4.
     let max_count = match numbers.len() / block_size * block_size {
         0 => numbers.len(),
         max_count => max_count,
@@ -173,7 +178,8 @@ fn replace_namespaces(
         "wait before recreating churned objects",
         churn.delete_delay.ns,
     )?;
-    creation.create(execution, &iterations, true)?;
+    let is_recreation = true;
+    creation.create(execution, &iterations, is_recreation)?;
     Ok(true)
 }
 
@@ -182,7 +188,8 @@ fn replace_objects(
     execution: &mut Execution<'_>,
     creation: &mut CreateJob<'_>,
     churn: &Churn,
-    (cycle, created_in_cycle): (u64, &mut BTreeMap<ObjectKey, u64>),
+    cycle: u64,
+    created_in_cycle: &mut BTreeMap<ObjectKey, u64>,
 ) -> Result<(), Failure> {
     let plan = creation.plan;
     let mut replaced = Vec::new();
@@ -191,6 +198,7 @@ fn replace_objects(
         let mut selection =
             Selection::with_bodies(&entry.kind, &entry.selector(plan, execution.run_id))?;
         let key = |object: &SelectedObject| (entry.index, object.iteration, object.replica);
+        // An object that was never replaced has no cycle, so it sorts first.
         let age =
             |object: &SelectedObject| (created_in_cycle.get(&key(object)).copied(), key(object));
         selection.objects.sort_by_key(age);
@@ -198,6 +206,7 @@ fn replace_objects(
             .objects
             .truncate(churn_count(churn.percent, selection.objects.len()));
         let (kind, objects) = (Kind::from(&selection.kind), selection.objects.iter_mut());
+        // A body is empty if it was too large for the tracker to store.
         for object in objects.filter(|object| object.body.is_empty()) {
             object.body = cluster::get(&kind, &object.namespace, &object.name)?;
         }
@@ -224,11 +233,26 @@ fn replace_objects(
         "wait before recreating churned objects",
         churn.delete_delay.ns,
     )?;
+    recreate_oldest_first(execution, creation, &replaced, cycle, created_in_cycle)?;
+    let (all_groups, all_namespaces) = (None, None);
+    creation.wait(execution, all_groups, all_namespaces)
+}
+
+/// Recreates deleted objects in the order in which they were last created. `replaced` holds the selection and the
+/// number of deletions of each churned entry.
+fn recreate_oldest_first(
+    execution: &mut Execution<'_>,
+    creation: &mut CreateJob<'_>,
+    replaced: &[(Selection, u64)],
+    cycle: u64,
+    created_in_cycle: &mut BTreeMap<ObjectKey, u64>,
+) -> Result<(), Failure> {
+    let plan = creation.plan;
     let total = replaced.iter().map(|(_, deleted)| deleted).sum();
     let mut bulk = PacedBulk::new(format!("create {}", plan.job.name), total);
     let mut oldest_first = Vec::new();
     let entries = creation.entries.iter_mut().filter(is_churned);
-    for (entry, (selection, _)) in entries.zip(&replaced) {
+    for (entry, (selection, _)) in entries.zip(replaced) {
         entry.pushed += selection.objects.len() as u64;
         for object in &selection.objects {
             let (iteration, replica) = (object.iteration, object.replica);
@@ -248,8 +272,7 @@ fn replace_objects(
         let operation = Operation::create(&serde_json::from_str::<Value>(body)?);
         bulk.push(&mut execution.limiter, operation)?;
     }
-    creation.finish_bulk(execution, bulk)?;
-    creation.wait(execution, None, None)
+    creation.finish_bulk(execution, bulk)
 }
 
 /// kube-burner reads each deleted object to verify that it is gone. These reads count against the job's rate limit and

@@ -112,24 +112,7 @@ pub fn read(
     let mut file: ConfigFile = serde_path_to_error::deserialize(&document).map_err(|error| {
         with_location(invalid(error.path().to_string(), &error.inner().message))
     })?;
-    let waits_at_end = file.global.wait_when_finished;
-    for (index, job) in file.jobs.iter_mut().enumerate() {
-        if waits_at_end {
-            (job.wait_when_finished, job.pod_wait) = (false, false);
-        }
-        // Every job needs a name, because its objects are selected by the name.
-        if job.name.is_empty() {
-            job.name = format!("job-{index}");
-        }
-    }
-    let job_measurements = file.jobs.iter_mut().flat_map(|job| &mut job.measurements);
-    let measurements = file.global.measurements.iter_mut().chain(job_measurements);
-    for threshold in measurements.flat_map(|measurement| &mut measurement.thresholds) {
-        // The name of this condition in kube-burner's documents.
-        if threshold.condition_type == "IPAssigned" {
-            "LoadBalancer".clone_into(&mut threshold.condition_type);
-        }
-    }
+    normalize(&mut file);
     let mut ignored_input = Vec::new();
     let skip_warnings = file.remove_skipped(config, &mut ignored_input);
     validate::check_file(&file).map_err(with_location)?;
@@ -148,6 +131,7 @@ pub fn read(
         format!("{unused}; to override a value in the file, use its key path, such as `--set jobs.0.qps=5`")
     }));
     if !config.set.is_empty() && !explicit.is_empty() {
+        // Returns the document before and after the overrides, to find variables whose effect an override hides.
         let render = |variables: &Value| {
             // Separate functions leave the random values of the run unchanged.
             let functions = template_functions(config, context, read_file, &Arc::default());
@@ -210,6 +194,30 @@ pub fn read(
     })
 }
 
+/// Applies the global `waitWhenFinished` to the jobs, names unnamed jobs, and resolves an alias of a condition.
+fn normalize(file: &mut ConfigFile) {
+    let waits_at_end = file.global.wait_when_finished;
+    for (index, job) in file.jobs.iter_mut().enumerate() {
+        if waits_at_end {
+            (job.wait_when_finished, job.pod_wait) = (false, false);
+        }
+        // Every job needs a name, because its objects are selected by the name.
+        if job.name.is_empty() {
+            job.name = format!("job-{index}");
+        }
+    }
+    let job_measurements = file.jobs.iter_mut().flat_map(|job| &mut job.measurements);
+    let measurements = file.global.measurements.iter_mut().chain(job_measurements);
+    for threshold in measurements.flat_map(|measurement| &mut measurement.thresholds) {
+        // The name of this condition in kube-burner's documents.
+        if threshold.condition_type == "IPAssigned" {
+            "LoadBalancer".clone_into(&mut threshold.condition_type);
+        }
+    }
+}
+
+/// Replaces typed variables with the equivalent strings from the environment, such as `true` with `"true"`.
+///
 /// The host passes a varied value both with its type and as an environment variable. A file that was written for
 /// environment variables, as with `{{eq .NAME "true"}}`, needs the string.
 fn with_environment_strings(mut variables: Value, config: &Config) -> Value {

@@ -1,4 +1,8 @@
 //! Create jobs: runs the iterations in order, creates their namespaces, and waits for the objects as configured.
+//!
+//! An *entry* is one YAML document of the job's templates ([`ObjectEntry`]). A *bulk* is a batch of requests that the host
+//! sends and times. A group ID is the `group.id` of the file, which orders the creation of entries. The field `group` of
+//! an entry is unrelated: it tracks the entry's objects until they are ready.
 
 use std::collections::BTreeSet;
 
@@ -17,6 +21,11 @@ use crate::{
     object_selector::{Pacing, Selection},
     rate_limiter::PacedBulk,
 };
+
+/// Selects the entries of every group ID.
+const ALL_GROUPS: Option<i64> = None;
+/// Waits for the objects in every namespace of the job.
+const ALL_NAMESPACES: Option<&str> = None;
 
 pub(crate) struct CreateJob<'a> {
     pub(crate) plan: JobPlan<'a>,
@@ -112,7 +121,8 @@ impl<'a> CreateJob<'a> {
     ) -> Result<(), Failure> {
         let (start_ns, created_before) = (run::now_ns(), execution.created);
         let iterations: Vec<u64> = (0..iterations).collect();
-        self.create(execution, &iterations, false)?;
+        let is_recreation = false;
+        self.create(execution, &iterations, is_recreation)?;
         let created = execution.created - created_before;
         let elapsed_ns = self.created_ns.saturating_sub(start_ns).max(1);
         let mut labels = vec![label("job", &self.plan.job.name)];
@@ -146,9 +156,9 @@ impl<'a> CreateJob<'a> {
             }
         }
         if !is_grouped {
-            self.create_group(execution, iterations, is_recreation, None)?;
+            self.create_group(execution, iterations, is_recreation, ALL_GROUPS)?;
             return if job.wait_when_finished {
-                self.wait(execution, None, None)
+                self.wait(execution, ALL_GROUPS, ALL_NAMESPACES)
             } else {
                 Ok(())
             };
@@ -156,7 +166,7 @@ impl<'a> CreateJob<'a> {
         for id in groups {
             self.create_group(execution, iterations, is_recreation, Some(id))?;
             if job.wait_when_finished || job.pod_wait {
-                self.wait(execution, Some(id), None)?;
+                self.wait(execution, Some(id), ALL_NAMESPACES)?;
             }
             self.finish_group(execution, id)?;
         }
@@ -232,7 +242,7 @@ impl<'a> CreateJob<'a> {
                 && (!job.namespaced_iterations || waited_namespaces.insert(namespace.clone()))
             {
                 self.finish_bulk(execution, bulk)?;
-                self.wait(execution, None, Some(&namespace))?;
+                self.wait(execution, ALL_GROUPS, Some(&namespace))?;
                 bulk = PacedBulk::new(name.clone(), total);
             }
             if job.job_iteration_delay.ns > 0 {
@@ -291,7 +301,7 @@ impl<'a> CreateJob<'a> {
         Ok(())
     }
 
-    /// Waits for all queued creations to finish.
+    /// Waits for all queued creations to finish, and records the results of each entry for the measurements.
     pub(crate) fn finish_bulk(
         &mut self,
         execution: &mut Execution<'_>,
@@ -313,14 +323,16 @@ impl<'a> CreateJob<'a> {
             }
             let succeeded = pushed - failed;
             let mut planned = std::mem::take(&mut entry.planned);
-            // An owner that was rejected or existed before need not create its objects. Churn may delete an owner that
-            // the job has not waited for, so its replacement only takes over the same plan.
+            // `planned` counts the pods and VMIs that the new owners, such as Deployments, should create. An owner that
+            // was rejected or existed before need not create them. Churn may delete an owner that the job has not waited
+            // for, so only the replacements of the last cycle are counted.
             let is_awaited = self.plan.job.wait_when_finished && entry.group.is_some();
             if !is_complete {
                 planned = PlannedObjects::default();
             } else if self.is_churning && !is_awaited {
                 let replacements = std::mem::take(&mut planned);
-                execution.last_churn_cycle.1.push(replacements);
+                let (_, last_cycle_plans) = &mut execution.last_churn_cycle;
+                last_cycle_plans.push(replacements);
             }
             let creations = Creations { succeeded, failed };
             execution
@@ -433,7 +445,8 @@ impl<'a> CreateJob<'a> {
         let deletes_every_kind = is_by_kind || execution.namespaces.has_preexisting();
         let should_delete =
             |entry: &ObjectEntry<'_>| deletes_every_kind || !entry.is_in_job_namespaces();
-        self.delete(execution, should_delete, true)?;
+        let should_wait = true;
+        self.delete(execution, should_delete, should_wait)?;
         let names = execution.namespaces.created_by(plan);
         execution
             .namespaces

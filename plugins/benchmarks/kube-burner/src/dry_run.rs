@@ -1,4 +1,6 @@
 //! Dry run: describes each action of the jobs in one line, and declares the operations for the host's preview.
+//!
+//! To *declare* a request is to tell the host that a real run would send it, so that the host can check the permission.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{
@@ -68,17 +70,19 @@ fn declare_creations(
     let job = plan.job;
     let deletes_all = job.gc || job.incremental_load.is_some();
     let churns_objects = job.churn().is_some_and(|churn| churn.mode == "objects");
+    let churns_namespaces = job.churn().is_some() && !churns_objects;
     let owns_namespaces = workload::namespaces::existing(context).is_none();
-    if owns_namespaces && (deletes_all || job.churn().is_some() && !churns_objects) {
+    if owns_namespaces && (deletes_all || churns_namespaces) {
         Need::Required.declare(&["get", "delete"], &Kind::new("v1", "Namespace"), "");
     }
     for (object, mut namespace, first) in plan.first_objects(&context.run_id)? {
         let kind = Kind::from(&manifest::Kind::from_manifest(&first));
-        let is_deleted = churns_objects
-            || object.group.gc
-            || deletes_all && (deletes_by_kind || !owns_namespaces || !namespace.is_empty());
+        let is_deleted_with_namespace = owns_namespaces && namespace.is_empty() && !deletes_by_kind;
+        let needs_delete =
+            churns_objects || object.group.gc || (deletes_all && !is_deleted_with_namespace);
         let mut iterations = Vec::from_iter(0..job.max_iterations());
         if namespace.is_empty() {
+            // The job's first namespace stands for all of its namespaces.
             namespace = namespaces::name_for_iteration(plan, 0);
             iterations.retain(|iteration| namespaces::index_for_iteration(plan, *iteration) == 0);
             dry_run_preview::declare(owns_namespaces.then(dry_run_preview::namespace_creation));
@@ -88,10 +92,10 @@ fn declare_creations(
         if let Some(wait) = WaitSpec::for_object(object, &first, &context.run_id)? {
             watch_scope::declare(Need::Required, &Kind::from(&wait.target.kind));
         }
-        if job.verify_objects || is_deleted {
+        if job.verify_objects || needs_delete {
             watch_scope::declare(Need::Required, &kind);
         }
-        if is_deleted {
+        if needs_delete {
             Need::Required.declare(&["delete"], &kind, &namespace);
         }
     }
@@ -183,7 +187,8 @@ fn describe(context: &RunContext, plan: JobPlan<'_>) -> Result<Vec<String>, Fail
         };
         let iterations: Vec<u64> = (0..job.job_iterations).collect();
         let count = object.count(&iterations);
-        for first in template.objects(run_id, 0, 1)? {
+        let (iteration, replica) = (0, 1);
+        for first in template.objects(run_id, iteration, replica)? {
             let text = |pointer: &str| first.pointer(pointer).and_then(Value::as_str);
             lines.push(format!(
                 "job {}: create {count} {}, the first is {}",

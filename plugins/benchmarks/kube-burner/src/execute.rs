@@ -1,4 +1,6 @@
 //! Runs the jobs in order. A problem in one job does not stop later jobs.
+//!
+//! An *entry* is one YAML document of a job's object templates. A *problem* is an error that fails the run at its end.
 
 use std::{cell::Cell, collections::BTreeSet};
 
@@ -87,7 +89,12 @@ impl<'a> JobPlan<'a> {
             let Some(template) = template.as_ref().filter(|_| object.replicas > 0) else {
                 continue;
             };
-            for (document, first) in template.objects(run_id, 0, 1)?.into_iter().enumerate() {
+            let (iteration, replica) = (0, 1);
+            for (document, first) in template
+                .objects(run_id, iteration, replica)?
+                .into_iter()
+                .enumerate()
+            {
                 objects.push((object, template.explicit_namespace(document, &first), first));
             }
         }
@@ -135,7 +142,8 @@ pub(crate) fn run(
     let plans: Vec<JobPlan<'_>> = jobs
         .map(|(job, templates)| JobPlan { job, templates })
         .collect();
-    // Excluding a set-up costs another scrape of the API servers.
+    // The health check and the hooks before the first job are an unmeasured set-up. Excluding a set-up costs another scrape
+    // of the API servers, so a set-up is started only if needed.
     let global_hooks = &source.file.global.hooks;
     let has_hooks = !global_hooks.is_empty() || plans.iter().any(|plan| !plan.job.hooks.is_empty());
     if source.file.global.cluster_health || has_hooks {
@@ -184,9 +192,12 @@ fn run_jobs<'a>(
     let mut windows = Vec::new();
     for (index, plan) in plans.iter().enumerate() {
         let start_ns = run::now_ns();
-        let window = execution.run_job(*plan, index + 1 == plans.len());
+        let is_last = index + 1 == plans.len();
+        let window = execution.run_job(*plan, is_last);
         if window.is_err() {
-            report_job(plan.job, start_ns, run::now_ns(), 1);
+            // The error counts as the job's only problem.
+            let problems = 1;
+            report_job(plan.job, start_ns, run::now_ns(), problems);
             job_summary::report(plan.job);
         }
         windows.push(window?);
@@ -195,7 +206,8 @@ fn run_jobs<'a>(
         standalone_measurement::run(execution)?;
     }
     if let Some(measurements) = execution.measurements.take() {
-        measurements.report(execution, None, true)?;
+        let (creation, is_complete) = (None, true);
+        measurements.report(execution, creation, is_complete)?;
     }
     for (job, target) in std::mem::take(&mut execution.final_waits) {
         target.wait(job, execution)?;
@@ -280,7 +292,9 @@ impl<'a> Execution<'a> {
                 self.final_waits.extend(targets);
             }
             if is_complete && job.gc {
-                if is_last && self.final_waits.is_empty() && self.measurements.is_none() {
+                let is_measuring_over =
+                    is_last && self.final_waits.is_empty() && self.measurements.is_none();
+                if is_measuring_over {
                     run::start_cleanup();
                 }
                 cleanup_result = creation.delete_all(self);

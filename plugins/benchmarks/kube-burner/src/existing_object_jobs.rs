@@ -1,4 +1,6 @@
 //! Jobs that operate on existing objects: delete, patch, read and kubevirt.
+//!
+//! An *entry* is an item of the job's `objects`. It selects objects by kind and labels.
 
 use std::collections::BTreeSet;
 
@@ -50,7 +52,8 @@ fn run_sequential(execution: &mut Execution<'_>, plan: JobPlan<'_>) -> Result<()
                 iteration..iteration + 1,
             )?;
             if job.object_wait {
-                wait(execution, plan, &entry, &[])?;
+                let later_entries = [];
+                wait(execution, plan, &entry, &later_entries)?;
             }
             applied.push(entry);
             if is_delete && job.wait_for_deletion {
@@ -307,6 +310,7 @@ fn patch(
                 let message = format!(
                     "cannot apply {file} to {name}: the patch sets metadata.name to {patch_name}"
                 );
+                // With this code, `operate` skips the object instead of ending the run.
                 return Err(Failure::new("not-found", message));
             }
             if let Some(metadata) = manifest::map_at_path(&mut body, &["metadata"]) {

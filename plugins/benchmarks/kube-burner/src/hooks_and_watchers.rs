@@ -12,6 +12,14 @@ use crate::{
     object_selector, watch_scope,
 };
 
+/// A hook's command is passed to the program as written: `$HOME` is not expanded.
+const EXPAND_ENV_VARS: bool = false;
+
+/// One runner sends the requests of all watchers.
+const RUNNERS: u32 = 1;
+/// The name of every load that holds watches. The report names a phase after its load and its spec, as in
+/// `watch Pod beside JOB`.
+const WATCH_LOAD: &str = "watch";
 /// API servers allow about 100 streams on a connection.
 const STREAMS_PER_CONNECTION: u32 = 50;
 const LIST_GENERATOR: &str = "stale_list";
@@ -42,7 +50,8 @@ impl Hooks {
         let hooks = || hooks.iter().filter(|hook| hook.when == stage);
         let background = hooks().filter(|hook| hook.background);
         for hook in background.chain(hooks().filter(|hook| !hook.background)) {
-            if self.run_one(hook, problems)? {
+            let has_failed = self.run_one(hook, problems)?;
+            if has_failed {
                 break;
             }
         }
@@ -57,7 +66,7 @@ impl Hooks {
     ) -> Result<bool, Failure> {
         let command = hook.cmd.join(" ");
         run::progress(&format!("hook {command}"), 0, 0);
-        match run::Program::start(&hook.cmd, false) {
+        match run::Program::start(&hook.cmd, EXPAND_ENV_VARS) {
             Ok(program) if hook.background => self.background.push((command, program)),
             Ok(program) => return wait(&command, &program, problems),
             Err(failure) if failure.code == "denied" => {
@@ -119,7 +128,7 @@ impl Watchers {
         for plugin in [LIST_GENERATOR, WATCH_GENERATOR] {
             let request = json!({"shares": 1, "plugin": plugin, "config": config});
             let spec = json!({"total": 1, "requests": [request]});
-            load::validate("watchers", &load_profile(&[spec]), 1)?;
+            load::validate("watchers", &load_profile(&[spec]), RUNNERS)?;
         }
         Ok(())
     }
@@ -131,16 +140,16 @@ impl Watchers {
         if specs.is_empty() {
             return Ok(Self(Vec::new()));
         }
-        let name = format!("list beside {}", job.name);
-        let listed = load::Phase::start(&name, &load_profile(&specs), 1)?.wait()?;
-        warn_on_failures("list beside", job, "lists", &listed);
+        let list_phase = format!("list beside {}", job.name);
+        let listed = load::Phase::start(&list_phase, &load_profile(&specs), RUNNERS)?.wait()?;
+        warn_on_failures(&list_phase, "lists", &listed);
         let version = recent_resource_version(start_unix_us);
         let active = job.watchers.iter().filter(|watcher| watcher.replicas > 0);
         let started = active.map(|watcher| {
             // A cluster may store events in a separate etcd, which has its own resource versions.
             let version = version.as_ref().filter(|_| watcher.kind != "Event");
             let watches = load_profile(&[watch_spec(job, watcher, version)]);
-            let phase = load::Phase::start("watch", &watches, 1)?;
+            let phase = load::Phase::start(WATCH_LOAD, &watches, RUNNERS)?;
             Ok((watcher.kind.clone(), phase))
         });
         started.collect::<Result<_, _>>().map(Self)
@@ -148,18 +157,18 @@ impl Watchers {
 
     pub(crate) fn stop(self, job: &Job) -> Result<(), Failure> {
         for (kind, phase) in self.0 {
-            let name = format!("watch {kind} beside");
-            warn_on_failures(&name, job, "watches", &phase.stop()?);
+            let phase_name = format!("{WATCH_LOAD} {kind} beside {}", job.name);
+            warn_on_failures(&phase_name, "watches", &phase.stop()?);
         }
         Ok(())
     }
 }
 
-fn warn_on_failures(name: &str, job: &Job, request_type: &str, outcome: &load::Outcome) {
+fn warn_on_failures(phase_name: &str, request_type: &str, outcome: &load::Outcome) {
     if outcome.failed > 0 {
         let message = format!(
-            "phase `{name} {}`: {} of {} {request_type} failed; see the errors of this phase in the report",
-            job.name, outcome.failed, outcome.sent
+            "phase `{phase_name}`: {} of {} {request_type} failed; see the errors of this phase in the report",
+            outcome.failed, outcome.sent
         );
         findings::warning(code::WATCH_FAILED, &message);
     }
@@ -209,12 +218,13 @@ fn load_spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
 /// Load specs for the initial lists: up to `burst` lists are sent at once, and the remainder at the job's QPS.
 fn list_specs(job: &Job) -> Vec<Value> {
     let mut burst = u32::try_from(job.effective_burst()).unwrap_or(u32::MAX);
+    let unpaced_rate = 0.0;
     let mut specs = Vec::new();
     for watcher in &job.watchers {
         let burst_clients = burst.min(watcher.replicas);
         burst -= burst_clients;
         for (clients, rate) in [
-            (burst_clients, 0.0),
+            (burst_clients, unpaced_rate),
             (watcher.replicas - burst_clients, job.effective_qps()),
         ] {
             let mut spec = load_spec(watcher, LIST_GENERATOR, clients);
@@ -243,6 +253,7 @@ fn watch_spec(job: &Job, watcher: &Watcher, version: Option<&String>) -> Value {
     config["holdSeconds"] = HOLD_SECONDS.into();
     if let Some(version) = version {
         config["resourceVersion"] = version.as_str().into();
+        // `resumed` is the number of watches that start from `resourceVersion`.
         config["resumed"] = watcher.replicas.into();
     }
     spec

@@ -22,6 +22,10 @@ const GROUP_LABEL: &str = "kube-burner.io/group";
 const CRD_TIMEOUT_NS: u64 = 30_000_000_000;
 const POLL_INTERVAL_MS: u64 = 200;
 
+/// Iterations count from 0, and replicas from 1.
+const FIRST_ITERATION: u64 = 0;
+const FIRST_REPLICA: u64 = 1;
+
 /// Kinds whose pods or VM instances inherit the object's labels, and the path at which the labels are written. As in
 /// kube-burner, only a StatefulSet also gets them in its selector.
 const CHILD_LABEL_PATHS: [(&str, &[&str]); 6] = [
@@ -48,7 +52,8 @@ pub(crate) struct ObjectEntry<'a> {
     pub(crate) is_namespaced: bool,
     /// The namespace set in the manifest; empty if the objects are created in the job's namespaces.
     pub(crate) explicit_namespace: String,
-    /// Tracks the objects until they are ready; `None` if the job does not wait for them.
+    /// Tracks the objects until they are ready; `None` if the job does not wait for them. Unrelated to
+    /// [`Self::group_id`].
     pub(crate) group: Option<Group>,
     /// The objects that must all be ready for a wait to finish. They may include objects of other entries and jobs.
     wait_target: Option<WaitTarget>,
@@ -68,7 +73,11 @@ impl<'a> ObjectEntry<'a> {
             let Some(template) = template else {
                 continue;
             };
-            for (document, first) in template.objects(run_id, 0, 1)?.iter().enumerate() {
+            for (document, first) in template
+                .objects(run_id, FIRST_ITERATION, FIRST_REPLICA)?
+                .iter()
+                .enumerate()
+            {
                 let mut entry = Self {
                     index: entries.len(),
                     object,
@@ -115,7 +124,7 @@ impl<'a> ObjectEntry<'a> {
 
     fn start(&mut self, plan: JobPlan<'_>, run_id: &str) -> Result<(), Failure> {
         self.is_namespaced = cluster::discover(&Kind::from(&self.kind))?.namespaced;
-        let first = self.manifest(plan, run_id, (0, 1), "")?;
+        let first = self.manifest(plan, run_id, (FIRST_ITERATION, FIRST_REPLICA), "")?;
         if let Some(wait) = WaitSpec::for_object(self.object, &first, run_id)? {
             self.start_tracking(plan, run_id, wait, &first)?;
         }
@@ -193,6 +202,7 @@ impl<'a> ObjectEntry<'a> {
         expected.saturating_sub(self.count_present(plan, run_id).unwrap_or(0))
     }
 
+    /// The `group.id` in the file. Groups are created in ascending order.
     pub(crate) fn group_id(&self) -> i64 {
         self.object.group.id
     }
@@ -223,15 +233,16 @@ impl<'a> ObjectEntry<'a> {
             );
             return Err(workload::invalid("config", message));
         };
-        let numbers = [self.index as u64, iteration, replica].map(|number| number.to_string());
+        let [index_text, iteration_text, replica_text] =
+            [self.index as u64, iteration, replica].map(|number| number.to_string());
         let group = self.object.group.id.to_string();
         let labels = [
             (UUID_LABEL, run_id),
             (RUN_LABEL, run_id),
             (JOB_LABEL, &*plan.job.name),
-            (INDEX_LABEL, &*numbers[0]),
-            (ITERATION_LABEL, &*numbers[1]),
-            (REPLICA_LABEL, &*numbers[2]),
+            (INDEX_LABEL, &*index_text),
+            (ITERATION_LABEL, &*iteration_text),
+            (REPLICA_LABEL, &*replica_text),
             (GROUP_LABEL, &*group),
         ];
         add_labels(&mut object, &labels);

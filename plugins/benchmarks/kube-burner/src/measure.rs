@@ -35,6 +35,8 @@ use service_latency::ServiceLatency;
 use vm_creation::VmCreationTimes;
 
 const SERVICE_LATENCY: &str = "serviceLatency";
+/// kube-burner has no default for `svcTimeout`.
+const DEFAULT_SERVICE_TIMEOUT_NS: u64 = 60_000_000_000;
 
 /// Declares the watches and the helpers of a job's measurements, for a dry run.
 pub(crate) fn declare_requests(global: &[Measurement], job: &Job) {
@@ -108,13 +110,12 @@ fn start_service_probes(
     else {
         return Ok(None);
     };
-    // kube-burner has no default.
     let timeout_ns = u64::try_from(measurement.svc_timeout.ns)
         .ok()
         .filter(|ns| *ns > 0);
     match ServiceLatency::start(
         &execution.measurement_selector,
-        timeout_ns.unwrap_or(60_000_000_000),
+        timeout_ns.unwrap_or(DEFAULT_SERVICE_TIMEOUT_NS),
     ) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
@@ -162,13 +163,14 @@ pub(crate) fn report_unevaluated_thresholds(execution: &mut Execution<'_>) {
                 };
                 let key = (job.name.clone(), subject);
                 let is_measured = execution.measured.contains(&key);
+                let (_, subject) = key;
                 let limit = (
                     threshold.condition_type,
                     threshold.metric,
                     threshold.threshold.ns,
                 );
                 *has_objects
-                    .entry((key.1, measurement.name.clone(), limit))
+                    .entry((subject, measurement.name.clone(), limit))
                     .or_default() |= is_measured;
             }
         }
@@ -294,9 +296,9 @@ impl JobMeasurements {
         is_complete: bool,
     ) -> Result<(), Failure> {
         // pprof requests that are queued in the host can delay the responses to Service probes.
-        let intervals = self.pprof.as_mut().map_or(Ok(()), Pprof::stop_periodic);
+        let periodic_result = self.pprof.as_mut().map_or(Ok(()), Pprof::stop_periodic);
         if is_complete {
-            intervals?;
+            periodic_result?;
         }
         self.has_given_up =
             self.waits_for_ready && execution.problems.0.len() > self.earlier_problems;
@@ -311,30 +313,9 @@ impl JobMeasurements {
                 .iter()
                 .try_for_each(MeasurementTracker::wait_until_due)?;
         }
+        // Stop the background polling of the Service prober.
         workload::background_task::set(None);
-        let resize = self.pvc_resize.as_ref();
-        if let Some(results) = resize.and_then(|resize| resize.report(&self.job, is_complete)) {
-            self.mark_measured(execution, pvc_resize::DISPLAY_NAME);
-            self.report_thresholds(execution, pvc_resize::DISPLAY_NAME, results);
-        }
-        if let Some(policies) = self.policies.take().filter(|_| is_complete) {
-            let has_thresholds = policies.has_thresholds();
-            let name = network_policy_latency::NAME;
-            self.mark_measured(execution, name);
-            let results = match policies.finish(execution, &self) {
-                Ok(results) => results,
-                Err(failure) => {
-                    Vec::from_iter(skip_measurement(name, has_thresholds, failure)?.map(failed))
-                }
-            };
-            self.report_thresholds(execution, name, results);
-        }
-        for message in &self.skipped_thresholds {
-            let mut problems = execution.problems.0.iter();
-            if !problems.any(|problem| problem.ends_with(message)) {
-                self.report_thresholds(execution, "skipped measurement", [failed(message.clone())]);
-            }
-        }
+        self.report_special_measurements(execution, is_complete)?;
         self.trackers.iter_mut().for_each(MeasurementTracker::stop);
         for tracked in &self.trackers {
             let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers, tracked.start_ns);
@@ -357,6 +338,38 @@ impl JobMeasurements {
         self.pprof
             .filter(|_| is_complete)
             .map_or(Ok(()), |pprof| pprof.collect("end"))
+    }
+
+    /// Reports the PVC resizes, the network policies, and the thresholds of the measurements that could not start.
+    fn report_special_measurements(
+        &mut self,
+        execution: &mut Execution<'_>,
+        is_complete: bool,
+    ) -> Result<(), Failure> {
+        let resize = self.pvc_resize.as_ref();
+        if let Some(results) = resize.and_then(|resize| resize.report(&self.job, is_complete)) {
+            self.mark_measured(execution, pvc_resize::DISPLAY_NAME);
+            self.report_thresholds(execution, pvc_resize::DISPLAY_NAME, results);
+        }
+        if let Some(policies) = self.policies.take().filter(|_| is_complete) {
+            let has_thresholds = policies.has_thresholds();
+            let name = network_policy_latency::NAME;
+            self.mark_measured(execution, name);
+            let results = match policies.finish(execution, self) {
+                Ok(results) => results,
+                Err(failure) => {
+                    Vec::from_iter(skip_measurement(name, has_thresholds, failure)?.map(failed))
+                }
+            };
+            self.report_thresholds(execution, name, results);
+        }
+        for message in &self.skipped_thresholds {
+            let mut problems = execution.problems.0.iter();
+            if !problems.any(|problem| problem.ends_with(message)) {
+                self.report_thresholds(execution, "skipped measurement", [failed(message.clone())]);
+            }
+        }
+        Ok(())
     }
 
     fn mark_measured(&self, execution: &mut Execution<'_>, measurement: &str) {

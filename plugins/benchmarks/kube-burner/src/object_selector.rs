@@ -139,7 +139,8 @@ impl Selection {
     /// Like [`Self::new`], but also captures the full objects.
     pub(crate) fn with_bodies(kind: &manifest::Kind, selector: &str) -> Result<Self, Failure> {
         let [iteration, replica] = CAPTURES;
-        Self::with_captures(&[iteration, replica, ""], kind, selector)
+        let whole_object = "";
+        Self::with_captures(&[iteration, replica, whole_object], kind, selector)
     }
 
     fn with_captures(
@@ -218,6 +219,7 @@ impl Selection {
         job: &Job,
         problems: &mut Problems,
     ) -> Result<(), Failure> {
+        // The host's milestone `gone` counts deleted objects.
         self.wait("gone", count, job, problems)
     }
 
@@ -226,6 +228,7 @@ impl Selection {
         job: &Job,
         problems: &mut Problems,
     ) -> Result<(), Failure> {
+        // For the host's milestone `present`, the count is a maximum.
         self.wait("present", 0, job, problems)
     }
 

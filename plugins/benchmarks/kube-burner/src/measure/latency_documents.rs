@@ -17,6 +17,10 @@ pub(super) const CAPTURES: [&str; 3] = [
     "/metadata/labels/kube-burner.io~1job-iteration",
     "/metadata/labels/kube-burner.io~1replica",
 ];
+/// Indices into [`CAPTURES`].
+const NODE_NAME: usize = 0;
+const ITERATION: usize = 1;
+const REPLICA: usize = 2;
 
 /// kube-burner's names for a document and its fields.
 #[derive(Clone, Copy)]
@@ -84,7 +88,8 @@ pub(super) fn report(
         document[schema.object] = (&*object.name).into();
         for (condition, name) in schema.latencies {
             if let Some(ns) = latency(condition) {
-                document[*name] = ((ns + 500_000) / 1_000_000).into();
+                let rounded_ms = (ns + 500_000) / 1_000_000;
+                document[*name] = rounded_ms.into();
                 document[format!("{name}Ns")] = ns.into();
             }
         }
@@ -111,11 +116,11 @@ fn common_fields(
         "uuid": execution.run_id,
         "timestamp": rfc3339::format_nanos(u128::from(created_us) * 1000),
         "namespace": object.namespace,
-        "jobIteration": number(1),
-        "replica": number(2),
+        "jobIteration": number(ITERATION),
+        "replica": number(REPLICA),
     });
-    if !captured(object, 0).is_empty() {
-        document["nodeName"] = captured(object, 0).into();
+    if !captured(object, NODE_NAME).is_empty() {
+        document["nodeName"] = captured(object, NODE_NAME).into();
     }
     let is_during_churn = |(start, end): (u64, u64)| (start..end).contains(&created_ns);
     if execution.churn_ns.is_some_and(is_during_churn) {

@@ -83,9 +83,9 @@ impl JobMeasurements {
             && !tracked.may_lose_objects;
         let counts = tracked.tracker.counts();
         let mut results = Vec::new();
-        for (name, condition) in definition.conditions {
-            // An object without a VM is measured from its own creation.
-            if *condition == "seen" && vms.is_empty() {
+        for (name, check) in definition.conditions {
+            // An object without a VM is measured from its own creation, so the check `seen` has no latency.
+            if *check == "seen" && vms.is_empty() {
                 continue;
             }
             let thresholds = tracked.thresholds.iter();
@@ -130,13 +130,14 @@ impl JobMeasurements {
                     )
                 });
                 self.report_samples(tracked, name, &with_other_objects(finished));
+                // The thresholds are evaluated on the samples below, which also have bounds.
                 if thresholds.is_empty() {
                     continue;
                 }
             }
             let samples = with_other_objects(latency_samples::finished(tracked, name, vms));
-            let has_values = samples
-                .0
+            let (latencies, _) = &samples;
+            let has_values = latencies
                 .objects
                 .iter()
                 .any(|sample| sample.value_ns().is_some());
@@ -144,7 +145,7 @@ impl JobMeasurements {
             if !uses_host_samples && (has_values || is_required) {
                 self.report_samples(tracked, name, &samples);
             }
-            results.extend(evaluate(thresholds, &samples.0));
+            results.extend(evaluate(thresholds, latencies));
         }
         Ok(results)
     }

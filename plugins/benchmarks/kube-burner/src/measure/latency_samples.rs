@@ -28,8 +28,10 @@ pub(super) fn finished(
     samples
 }
 
-/// A latency is inexact, because it starts at a watch event or comes from the object's own timestamps. `sent_ns` is the time
-/// of the request that created the object or its owner, or 0.
+/// Returns a latency with its lower and upper bound. A latency is inexact, because it starts at a watch event or comes
+/// from the object's own timestamps.
+///
+/// `sent_ns` is the time of the request that created the object or its owner, or 0 if that time is unknown.
 fn sample(
     sent_ns: u64,
     created: &Timestamp,
@@ -44,12 +46,14 @@ fn sample(
     let (lower_ns, upper_ns) = if is_preexisting {
         (value_ns, value_ns)
     } else if reached.elapsed_since(created).is_some() {
+        // The value is the time between two watch events. The object was created before the first event arrived.
         let api_ns = api_elapsed_ns(created, reached);
         (
             value_ns,
             start_delay::upper_bound_ns(value_ns, known_since_request_ns, api_ns),
         )
     } else {
+        // The value comes from the object's own timestamps, so it may be off by their resolution in either direction.
         let observed_ns = reached.received_ns.saturating_sub(created.received_ns);
         let lower_ns = value_ns.saturating_sub(API_RESOLUTION_NS).max(observed_ns);
         let upper_ns = (value_ns + API_RESOLUTION_NS).min(since_request_ns);

@@ -1,4 +1,7 @@
 //! Tracks the objects of one measurement during a job.
+//!
+//! A *milestone* is a state that the tracker timestamps, such as a condition. The *planned* objects are those that the job's
+//! creations should lead to, such as the pods of a Deployment.
 
 use kperf_formats::missing_samples::RelatedCreations;
 use kperf_sdk::benchmark::prelude::*;
@@ -143,6 +146,7 @@ impl MeasurementTracker {
 
     /// Returns when churn deleted the object, if that is known.
     fn deleted_ns(&self, object: &ObjectRecord) -> Option<u64> {
+        // With `may_lose_objects`, the last two milestones are the start and the end of the deletion.
         let stamps = object
             .timestamps
             .last_chunk::<2>()
@@ -153,7 +157,8 @@ impl MeasurementTracker {
             .find(|ns| *ns > 0)
     }
 
-    /// Returns the ages of the objects that have not reached a condition, at `end_ns` or at their deletion.
+    /// Returns the arrival and the age of each object that has not reached a condition. The age is taken at `end_ns`, or
+    /// at the object's deletion.
     fn pending_ages_ns(&self, condition: &str, end_ns: u64) -> Vec<(u64, u64)> {
         let index = self.milestone_index(condition);
         let mut ages_ns = Vec::new();
@@ -282,9 +287,11 @@ impl MeasurementTracker {
             let version = self.initial_versions.get(index);
             let has_changed =
                 version.is_some_and(|initial| *initial != definitions::resource_version(&object));
-            let mut job = self.namespace_filter.iter();
-            let is_in_job = job.all(|job| namespaces::belongs_to_job(job, &object.namespace));
-            let was_ready = || {
+            let is_in_job = self
+                .namespace_filter
+                .as_ref()
+                .is_none_or(|job| namespaces::belongs_to_job(job, &object.namespace));
+            let has_started = || {
                 let stamp = required.and_then(|index| object.timestamps.get(index));
                 // An object that was ready before the job also changes when it is patched or stopped, which must not
                 // count as a start. `nodeLatency` covers the nodes that the cluster already has.
@@ -293,8 +300,8 @@ impl MeasurementTracker {
             };
             // An object that churn deleted within the usual time to ready may have been healthy.
             let age_ns = self.age_at_early_deletion_ns(&object, ready);
-            let was_withdrawn = age_ns.is_some_and(|age_ns| age_ns <= usual_ready_ns);
-            if is_in_job && !was_withdrawn && (is_new || has_changed && was_ready()) {
+            let was_deleted_early = age_ns.is_some_and(|age_ns| age_ns <= usual_ready_ns);
+            if is_in_job && !was_deleted_early && (is_new || (has_changed && has_started())) {
                 visit(&object, !is_new);
             }
         }

@@ -86,7 +86,7 @@ impl NetworkPolicyLatency {
         !self.thresholds.is_empty()
     }
 
-    /// Reports the latencies. Returns a message for each failed threshold.
+    /// Reports the latencies. Returns the results of the thresholds.
     pub(super) fn finish(
         self,
         execution: &Execution<'_>,
@@ -119,13 +119,14 @@ impl NetworkPolicyLatency {
             first_ns.push(first);
             if samples_ns.len() == pairs.len() {
                 last_ns.push(last);
+                let (namespace, name) = policy;
                 policy_documents.push(json!({
                     "metricName": "netpolLatencyMeasurement",
                     "uuid": execution.run_id,
                     "jobName": measurements.job,
                     "timestamp": rfc3339::format_nanos(created_ns.into()),
-                    "namespace": policy.0,
-                    "netpol": policy.1,
+                    "namespace": namespace,
+                    "netpol": name,
                     "minReady": first / 1_000_000,
                     "ready": last / 1_000_000,
                 }));

@@ -1,4 +1,7 @@
 //! PVC resize latency: the time from a new size in the spec until the status shows the same capacity.
+//!
+//! Each size that the job requests has two consecutive milestones (timestamped states): the spec has the size, and the status
+//! has the size. The timestamps of a claim therefore alternate between a request and its completion.
 
 use std::collections::BTreeSet;
 
@@ -22,6 +25,7 @@ pub(super) const DISPLAY_NAME: &str = "Resized condition of pvcLatency";
 
 const REQUESTED_SIZE_PATH: &str = "/spec/resources/requests/storage";
 const CAPACITY_PATH: &str = "/status/capacity/storage";
+const MILESTONES_PER_SIZE: usize = 2;
 /// Maximum number of distinct sizes in one job. A tracker supports 32 milestones.
 const MAX_SIZES: usize = 15;
 
@@ -51,6 +55,7 @@ impl PvcResize {
             };
             let mut sizes = BTreeSet::new();
             for iteration in 0..job.job_iterations {
+                // Patches have no replicas: pass 0.
                 let patches = template.documents(execution.run_id, iteration, 0)?;
                 sizes.extend(patches.first().and_then(requested_size));
             }
@@ -90,10 +95,10 @@ impl PvcResize {
         for tracker in &self.claims {
             tracker.stop();
             for (claim, writes) in tracker.all_records().zip(tracked_objects::writes(tracker)) {
-                let requested = claim.timestamps.iter().step_by(2);
+                let requested = claim.timestamps.iter().step_by(MILESTONES_PER_SIZE);
                 total += requested.filter(|requested| requested.exact).count() as u64;
                 let patched_ns = writes.updated.map(|write| write.sent_ns);
-                let requests = (0..claim.timestamps.len()).step_by(2);
+                let requests = (0..claim.timestamps.len()).step_by(MILESTONES_PER_SIZE);
                 samples_ns
                     .extend(requests.filter_map(|request| resize_ns(&claim, request, patched_ns)));
             }

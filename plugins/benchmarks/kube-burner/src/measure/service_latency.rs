@@ -23,6 +23,18 @@ const MAX_PROBE_DELAY_NS: u64 = 1_000_000_000;
 const SCRIPT: &str = r#"for to; do until timeout 0.2 bash -c ': </dev/tcp/$0' "$to" 2>/dev/null; do
     [ "$SECONDS" -lt "$0" ] || { echo "$to did not respond within svcTimeout" >&2; exit 1; }; sleep 0.05; done; done"#;
 
+/// Indices of the milestones of both trackers. `ADDRESS` is a Service's load balancer address, or a slice's first endpoint.
+const CREATED: usize = 0;
+const ADDRESS: usize = 1;
+
+/// Indices of the fields that are captured from a Service.
+const TYPE: usize = 0;
+const CLUSTER_IPS: usize = 1;
+const PORTS: usize = 2;
+const INGRESSES: usize = 3;
+/// Index of the field that is captured from an EndpointSlice.
+const SERVICE_NAME: usize = 0;
+
 pub(super) struct ServiceLatency(Rc<RefCell<Prober>>);
 
 struct Prober {
@@ -94,7 +106,7 @@ impl ServiceLatency {
     pub(super) fn finish(&self) -> Result<(Vec<u64>, u64), Failure> {
         let mut prober = self.0.borrow_mut();
         prober.poll();
-        let needs_endpoint = |service: &ObjectRecord| capture(service, 0) != "ExternalName";
+        let needs_endpoint = |service: &ObjectRecord| capture(service, TYPE) != "ExternalName";
         let services = prober.services.all_records().filter(needs_endpoint);
         let waiting = services
             .filter(|service| !prober.handled.contains(&service.uid))
@@ -139,8 +151,11 @@ impl Prober {
             .all_records()
             .map(|slice| {
                 (
-                    (slice.namespace.clone(), capture(&slice, 0).to_string()),
-                    received_ns(&slice, 1),
+                    (
+                        slice.namespace.clone(),
+                        capture(&slice, SERVICE_NAME).to_string(),
+                    ),
+                    received_ns(&slice, ADDRESS),
                 )
             })
             .collect();
@@ -150,9 +165,10 @@ impl Prober {
             }
             let key = (service.namespace.clone(), json!(service.name).to_string());
             let endpoint_ns = with_endpoints.get(&key).copied().flatten();
-            let is_load_balancer = capture(&service, 0) == "LoadBalancer";
+            let is_load_balancer = capture(&service, TYPE) == "LoadBalancer";
+            let ready_milestone = if is_load_balancer { ADDRESS } else { CREATED };
             let Some((endpoint_ready_ns, service_ready_ns)) =
-                endpoint_ns.zip(received_ns(&service, is_load_balancer.into()))
+                endpoint_ns.zip(received_ns(&service, ready_milestone))
             else {
                 continue;
             };
@@ -182,13 +198,16 @@ fn targets(service: &ObjectRecord, node: &str) -> Vec<String> {
             .or_else(|| ingress.get("hostname"))
             .cloned()
     };
-    let (hosts, port_key) = match capture(service, 0).as_str() {
+    let (hosts, port_key) = match capture(service, TYPE).as_str() {
         Some("NodePort") => (vec![node.into()], "nodePort"),
-        Some("LoadBalancer") => (list(3).into_iter().filter_map(host).collect(), "port"),
-        _ => (list(1), "port"),
+        Some("LoadBalancer") => (
+            list(INGRESSES).into_iter().filter_map(host).collect(),
+            "port",
+        ),
+        _ => (list(CLUSTER_IPS), "port"),
     };
     let mut addresses = Vec::new();
-    for port in list(2).iter().filter(|port| port["protocol"] == "TCP") {
+    for port in list(PORTS).iter().filter(|port| port["protocol"] == "TCP") {
         let hosts = hosts
             .iter()
             .filter_map(Value::as_str)
@@ -207,6 +226,7 @@ fn start_probe(timeout_s: u64, targets: Vec<String>) -> Result<cluster::Call, Fa
 /// Starts the checker pod, which remains until the run ends. Returns the IP address of its node.
 fn start_checker() -> Result<String, Failure> {
     let pod = exec_pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
+    // A probe without targets checks that the pod can execute commands.
     workload::wait_for_reply(&start_probe(0, Vec::new())?)?;
     let node = pod["status"]["hostIP"].as_str();
     Ok(node.unwrap_or_default().to_owned())

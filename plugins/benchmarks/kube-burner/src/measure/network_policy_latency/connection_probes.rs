@@ -1,4 +1,7 @@
 //! The pod-to-pod connections that a job's network policies will allow.
+//!
+//! A *client* pod connects to a *server* pod. Both are identified by their index in [`Probes::addresses`]. The *proxy* is
+//! kube-burner's `netpolproxy`, which tells each client the servers to probe and collects the results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +28,7 @@ pub(super) struct Probes {
     pub(super) by_policy: Vec<(PolicyKey, Vec<Pair>)>,
     /// For each client, the servers grouped by the first policy that allows them.
     planned: BTreeMap<usize, Vec<(usize, Vec<usize>)>>,
+    /// The pairs of all policies so far.
     pairs: BTreeSet<Pair>,
     addresses: Vec<String>,
     address_indexes: BTreeMap<String, usize>,
@@ -55,10 +59,14 @@ impl Probes {
         iterations: u64,
     ) -> Result<Option<Self>, Failure> {
         let is_policy = |object: &Value| object["kind"] == "NetworkPolicy";
+        let (first_iteration, first_replica) = (0, 1);
         let mut sources = Vec::new();
         for (object, template) in plan.job.objects.iter().zip(plan.templates) {
             if let Some(template) = template
-                && template.objects(run_id, 0, 1)?.iter().any(is_policy)
+                && template
+                    .objects(run_id, first_iteration, first_replica)?
+                    .iter()
+                    .any(is_policy)
             {
                 sources.push((object, template));
             }
@@ -113,6 +121,7 @@ impl Probes {
             return Ok(());
         }
         let policy_index = self.by_policy.len();
+        // Plan only the pairs that no earlier policy allows.
         for &(client, server) in pairs.iter().filter(|pair| self.pairs.insert(**pair)) {
             let entries = self.planned.entry(client).or_default();
             match entries.last_mut() {
