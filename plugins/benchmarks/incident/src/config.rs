@@ -324,7 +324,8 @@ impl MeasuredLoad {
     fn from_value(key: &str, value: Value) -> Result<Self, Failure> {
         let (name, mut spec) = take_name(key, value)?;
         let mut thresholds = spec.remove("thresholds").unwrap_or_else(|| json!([]));
-        // The host evaluates options and presets. It gets the whole list, because an error threshold affects the others.
+        // This plugin evaluates only plain comparisons. If any threshold has options or is a preset, the whole list goes
+        // back into the spec for the host to evaluate, because an error threshold affects the others.
         let is_plain = |item: &Value| {
             item.as_str()
                 .is_some_and(|text| thresholds::comparison(text) == text.trim())

@@ -1,8 +1,12 @@
 //! Measures and reports the effect of the incident on one measured load.
+//!
+//! The load has three phases: before (the baseline), during and after the incident. A *gap* is a time without a successful
+//! response. A *pause* is a time at the end of the second phase in which the load sent nothing, because it waited for requests
+//! that then failed. The server may have recovered unobserved during a pause, so durations that include one are upper bounds.
 
 use kperf_sdk::benchmark::{
     prelude::*,
-    run::{Diagnosis, LoadImpact, RequestStats},
+    run::{Diagnosis, LoadImpact, RequestStats, Second},
 };
 use kperf_text::{line, seconds};
 use thresholds::{evaluate, report_latency_thresholds};
@@ -52,6 +56,7 @@ impl LoadResult {
         );
         let [seconds_during, seconds_after] = [&during, &after].map(|phase| run::seconds(phase));
         let gap = &mut impact_during.measured.longest_gap_seconds;
+        // A gap that continues into the next phase counts in full for the incident.
         let continued_gap = evaluate(&after, &[], &[metric::CONTINUED_GAP])?
             .values
             .pop()
@@ -59,12 +64,10 @@ impl LoadResult {
         let extended_gap =
             continued_gap.filter(|_| continued_gap > *gap && ends_in_outage(&seconds_during));
         *gap = extended_gap.or(*gap);
-        // Only failures after the pause show that the outage outlasted it.
-        let may_have_recovered = seconds_after
-            .iter()
-            .find(|second| second.succeeded + second.failed > 0)
-            .is_some_and(|second| second.succeeded > 0);
-        let unobserved_seconds = unobserved_seconds(&seconds_during).filter(|_| may_have_recovered);
+
+        // If requests still fail after the pause, the outage outlasted the pause, and no recovery was missed.
+        let unobserved_seconds =
+            unobserved_seconds(&seconds_during).filter(|_| starts_with_success(&seconds_after));
         for phase in [&before, &during, &after] {
             // Compared with itself, a phase has the latencies of its requests, and never those of a slow workflow.
             let mut stats = run::impact(phase, phase)?.measured;
@@ -100,15 +103,7 @@ impl LoadResult {
         )
         .filter(|_| !has_worsened(&impact_after, "workflow"));
         if let Some(seconds) = recovery_seconds {
-            let may_be_earlier =
-                unobserved_seconds.is_some_and(|pause| seconds <= max_pause(pause));
-            let labels = Vec::from_iter(
-                labels
-                    .iter()
-                    .cloned()
-                    .chain(may_be_earlier.then(upper_bound)),
-            );
-            run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
+            report_recovery(seconds, unobserved_seconds, &labels);
         }
         let outage = extended_gap.map(|gap| (min_gap(gap, unobserved_seconds), gap));
         let thresholds = load_thresholds::evaluate(load, &during, outage)?;
@@ -121,30 +116,13 @@ impl LoadResult {
         } else {
             (during, impact_during)
         };
-        let is_degraded = !impact.worsened.is_empty();
         let has_stalled_baseline = has_slow_baseline_p99
             || has_stalled(
                 impact.baseline.longest_gap_seconds,
                 impact.measured.longest_gap_seconds,
             );
-        // The load generator may have caused an impact, and a disturbed period may hide one.
-        let bound = match is_degraded {
-            true => (!impact.is_valid).then_some("at-most"),
-            false => (!impact.is_valid || has_stalled_baseline).then_some("at-least"),
-        };
-        let bound = bound.map(|bound| Label::from(("bound", bound)));
-        let labels = Vec::from_iter(labels.into_iter().chain(bound));
-        let value = f64::from(u8::from(is_degraded));
-        run::report_metric(metric::INCIDENT_DEGRADED, value, "count", &labels);
-        let mut diagnosis = run::diagnose(&phase, Some(&before))?;
-        let waits_between_requests =
-            has_worsened(&impact, "workflow") && !has_worsened(&impact, "errors");
-        if waits_between_requests {
-            WORKFLOW_EXPLANATION.clone_into(&mut diagnosis.explanation);
-        }
-        if !is_degraded || !impact.is_valid || waits_between_requests {
-            diagnosis.cause = None;
-        }
+        report_degradation(&impact, has_stalled_baseline, labels);
+        let diagnosis = diagnose(&phase, &before, &impact)?;
         let failed_iterations = evaluate(&phase, &[], &[metric::WORKFLOW_FAILED])?.values;
         Ok(Self {
             has_failed_iterations: failed_iterations.iter().any(|count| *count > Some(0.0)),
@@ -240,6 +218,54 @@ impl LoadResult {
         };
         format!("{name}: degraded {period} the incident: {figures}; {recovery}{caveat}")
     }
+}
+
+/// Returns true if a request succeeded in the first second in which any request ended.
+fn starts_with_success(seconds: &[Second]) -> bool {
+    seconds
+        .iter()
+        .find(|second| second.succeeded + second.failed > 0)
+        .is_some_and(|second| second.succeeded > 0)
+}
+
+fn report_recovery(seconds: f64, unobserved_seconds: Option<usize>, labels: &[Label]) {
+    let may_be_earlier = unobserved_seconds.is_some_and(|pause| seconds <= max_pause(pause));
+    let labels = Vec::from_iter(
+        labels
+            .iter()
+            .cloned()
+            .chain(may_be_earlier.then(upper_bound)),
+    );
+    run::report_metric(metric::INCIDENT_RECOVERY, seconds, "seconds", &labels);
+}
+
+/// Reports 1 if the load was degraded, otherwise 0. An uncertain value is labelled as a bound.
+fn report_degradation(impact: &LoadImpact, has_stalled_baseline: bool, labels: [Label; 1]) {
+    let is_degraded = !impact.worsened.is_empty();
+    // The load generator may have caused an impact, and a disturbed period may hide one.
+    let bound = match is_degraded {
+        true => (!impact.is_valid).then_some("at-most"),
+        false => (!impact.is_valid || has_stalled_baseline).then_some("at-least"),
+    };
+    let bound = bound.map(|bound| Label::from(("bound", bound)));
+    let labels = Vec::from_iter(labels.into_iter().chain(bound));
+    let value = f64::from(u8::from(is_degraded));
+    run::report_metric(metric::INCIDENT_DEGRADED, value, "count", &labels);
+}
+
+/// Returns the host's diagnosis of a phase. The cause is kept only for a valid impact on the requests themselves.
+fn diagnose(phase: &str, baseline_phase: &str, impact: &LoadImpact) -> Result<Diagnosis, Failure> {
+    let is_degraded = !impact.worsened.is_empty();
+    let mut diagnosis = run::diagnose(phase, Some(baseline_phase))?;
+    let waits_between_requests =
+        has_worsened(impact, "workflow") && !has_worsened(impact, "errors");
+    if waits_between_requests {
+        WORKFLOW_EXPLANATION.clone_into(&mut diagnosis.explanation);
+    }
+    if !is_degraded || !impact.is_valid || waits_between_requests {
+        diagnosis.cause = None;
+    }
+    Ok(diagnosis)
 }
 
 fn has_worsened(impact: &LoadImpact, statistic: &str) -> bool {

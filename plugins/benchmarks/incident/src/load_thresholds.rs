@@ -23,13 +23,14 @@ pub(crate) fn announce(load: &MeasuredLoad) {
     }
 }
 
-/// `outage` has the bounds of a gap without responses that outlasted the phase, in seconds. The host evaluates only the
-/// part of that gap within the phase.
+/// `outage` has the lower and upper bound of a gap without responses that outlasted the phase, in seconds. The host
+/// evaluates only the part of that gap within the phase.
 pub(crate) fn evaluate(
     load: &MeasuredLoad,
     phase: &str,
     outage: Option<(f64, f64)>,
 ) -> Result<Vec<LoadThreshold>, Failure> {
+    // The extra expression only fetches the error ratio for the failure messages. Its evaluation is removed again.
     let expressions = [&load.thresholds[..], &["errors ratio".to_owned()]].concat();
     let mut evaluations = run::evaluate(phase, &expressions, None)?;
     let error_ratio = evaluations.pop().and_then(|errors| errors.measured);
@@ -46,7 +47,9 @@ pub(crate) fn evaluate(
                 );
             }
             let (status, problem) = match (evaluation.status, outage) {
-                (ThresholdStatus::Passed, Some(outage)) if exceeds_limit(outage.1, expression) => {
+                (ThresholdStatus::Passed, Some(outage @ (_, max_gap)))
+                    if exceeds_limit(max_gap, expression) =>
+                {
                     describe_outage(expression, outage)
                 }
                 (ThresholdStatus::Passed, _) => {

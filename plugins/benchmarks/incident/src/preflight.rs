@@ -14,6 +14,10 @@ use crate::{
     timeline,
 };
 
+/// These match how the timeline starts the loads and the commands.
+const RUNNERS: u32 = 1;
+const EXPAND_ENV_VARS: bool = false;
+
 pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
     // A dry run only warns, because the command line of the real run may still provide the missing setting.
     let reject_or_warn = |key: String, message: String| {
@@ -31,9 +35,10 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
             let message = "components are observed during the whole run; move the threshold to the top-level `thresholds`";
             return Err(Failure::invalid_config(&thresholds_key, message));
         }
+        // No phase exists yet, so this call only validates the expressions.
         run::evaluate("", &load.thresholds, None).map_err(at_key(&thresholds_key))?;
         let profile = timeline::measured_profile(load, periods).to_string();
-        load::validate(&load.name, &profile, 1).map_err(at_key(&key))?;
+        load::validate(&load.name, &profile, RUNNERS).map_err(at_key(&key))?;
     }
     let setup = run::describe_setup();
     for (index, disruption) in incident.disruptions.iter().enumerate() {
@@ -41,12 +46,12 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         match &disruption.kind {
             DisruptionKind::Load(spec) => {
                 let profile = timeline::disruption_profile(spec, periods).to_string();
-                load::validate(&disruption.name, &profile, 1).map_err(at_key(&key))?;
+                load::validate(&disruption.name, &profile, RUNNERS).map_err(at_key(&key))?;
             }
             DisruptionKind::Objects(objects) => check_names(&key, objects, periods.during)?,
             DisruptionKind::Command(command) => {
                 let key = format!("{key}.command");
-                match run::validate_command(command, false) {
+                match run::validate_command(command, EXPAND_ENV_VARS) {
                     Err(failure) if failure.code == "denied" => {
                         reject_or_warn(key, failure.message)?;
                     }
@@ -130,7 +135,7 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
     for (index, load) in incident.loads.iter().enumerate() {
         kinds.extend(load_kinds::find(&format!("loads[{index}]"), &load.spec));
     }
-    // A command may install a CRD.
+    // A command may install a CRD, so the kinds of the disruptions are then not checked.
     let has_command = incident
         .disruptions
         .iter()
@@ -154,6 +159,7 @@ fn find_unknown_kind(incident: &Incident) -> Option<(String, String)> {
         }
     }
     kinds.into_iter().find_map(|(key, kind)| {
+        // Only the first manifest of an entry is known here. Its other CRDs may define any kind.
         let is_defined = crds.iter().any(|crd| {
             crd.count(incident.periods.during) > 1
                 || crd.manifest["spec"]["names"]["kind"] == *kind.kind

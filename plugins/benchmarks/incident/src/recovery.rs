@@ -1,4 +1,7 @@
 //! Measures how long a load takes to return to its baseline after an incident.
+//!
+//! The baseline is the range of the p50, the p99 and the failures per second before the incident. The load has recovered at
+//! the first [`WINDOW_SECONDS`] consecutive seconds within that range. A *relapse* is as many consecutive seconds far outside it.
 
 use kperf_sdk::benchmark::run::Second;
 
@@ -10,7 +13,7 @@ const P50_MARGIN_NS: f64 = 2e6;
 /// The margin if the period after the incident is not degraded as a whole. A smaller rise does not count as an impact either,
 /// and is common when the machine becomes busy.
 const HEALTHY_P50_MARGIN_NS: f64 = 5e6;
-/// The same for the p99, with a margin for a brief pause.
+/// The tolerance and the margin of the p99. The margin allows for a brief pause.
 const P99_TOLERANCE: f64 = 2.0;
 const P99_MARGIN_NS: f64 = 100e6;
 /// A second of the baseline is an outlier if its p50 or its failures exceed this multiple of the median, plus a margin.
@@ -27,6 +30,59 @@ fn outlier_limit(mut values: Vec<u64>, margin: u64) -> u64 {
     median.saturating_mul(OUTLIER_FACTOR).saturating_add(margin)
 }
 
+/// True if the second has neither a latency nor a failure.
+fn is_silent(second: &Second) -> bool {
+    second.response_p50_ns == 0 && second.failed == 0
+}
+
+/// The limits within which a second is at the baseline. Latencies are in nanoseconds.
+struct Baseline {
+    max_p50: f64,
+    max_p99: f64,
+    max_failed: u64,
+    /// A second with more failures is an outlier.
+    outlier_failures: u64,
+}
+
+impl Baseline {
+    fn new(before: &[Second], is_degraded: bool) -> Self {
+        let limit = |value: fn(&Second) -> u64, margin| {
+            let active = before.iter().filter(|second| !is_silent(second));
+            outlier_limit(active.map(value).collect(), margin)
+        };
+        let outlier_p50_ns = limit(|second| second.response_p50_ns, OUTLIER_MARGIN_NS);
+        let outlier_failures = limit(|second| second.failed, OUTLIER_MARGIN_FAILURES);
+        let is_outlier = |second: &Second| {
+            second.succeeded + second.failed >= MIN_OUTLIER_RESPONSES
+                && (second.response_p50_ns > outlier_p50_ns || second.failed > outlier_failures)
+        };
+        let stretches = before.chunk_by(|a, b| is_outlier(a) == is_outlier(b));
+        // One stall or one burst of errors before the incident would make any later second look normal.
+        let has_one_stall = stretches
+            .filter(|stretch| stretch.iter().any(is_outlier))
+            .count()
+            == 1;
+        let usual = before
+            .iter()
+            .filter(|second| !(has_one_stall && is_outlier(second)));
+        let highest = |value: fn(&Second) -> u64| usual.clone().map(value).max().unwrap_or(0);
+        let p50_margin = match is_degraded {
+            true => P50_MARGIN_NS,
+            false => HEALTHY_P50_MARGIN_NS,
+        };
+        let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE + p50_margin;
+        let max_p99 =
+            highest(|second| second.response_p99_ns) as f64 * P99_TOLERANCE + P99_MARGIN_NS;
+        let max_failed = highest(|second| second.failed);
+        Self {
+            max_p50,
+            max_p99,
+            max_failed,
+            outlier_failures,
+        }
+    }
+}
+
 /// Returns the seconds from `end_ns` until recovery, or `None` if the load had not recovered when it ended. If the period
 /// after the incident `is_degraded` as a whole, the recovery must follow any relapse.
 pub(crate) fn recovery_seconds(
@@ -35,34 +91,12 @@ pub(crate) fn recovery_seconds(
     end_ns: u64,
     is_degraded: bool,
 ) -> Option<f64> {
-    let is_silent = |second: &Second| second.response_p50_ns == 0 && second.failed == 0;
-    let limit = |value: fn(&Second) -> u64, margin| {
-        let active = before.iter().filter(|second| !is_silent(second));
-        outlier_limit(active.map(value).collect(), margin)
-    };
-    let p50_limit = limit(|second| second.response_p50_ns, OUTLIER_MARGIN_NS);
-    let failed_limit = limit(|second| second.failed, OUTLIER_MARGIN_FAILURES);
-    let is_outlier = |second: &Second| {
-        second.succeeded + second.failed >= MIN_OUTLIER_RESPONSES
-            && (second.response_p50_ns > p50_limit || second.failed > failed_limit)
-    };
-    let stretches = before.chunk_by(|a, b| is_outlier(a) == is_outlier(b));
-    // One stall or one burst of errors before the incident would make any later second look normal.
-    let has_one_stall = stretches
-        .filter(|stretch| stretch.iter().any(is_outlier))
-        .count()
-        == 1;
-    let usual = before
-        .iter()
-        .filter(|second| !(has_one_stall && is_outlier(second)));
-    let highest = |value: fn(&Second) -> u64| usual.clone().map(value).max().unwrap_or(0);
-    let p50_margin = match is_degraded {
-        true => P50_MARGIN_NS,
-        false => HEALTHY_P50_MARGIN_NS,
-    };
-    let max_p50 = highest(|second| second.response_p50_ns) as f64 * P50_TOLERANCE + p50_margin;
-    let max_p99 = highest(|second| second.response_p99_ns) as f64 * P99_TOLERANCE + P99_MARGIN_NS;
-    let max_failed = highest(|second| second.failed);
+    let Baseline {
+        max_p50,
+        max_p99,
+        max_failed,
+        outlier_failures,
+    } = Baseline::new(before, is_degraded);
     let is_at_baseline = |second: &Second| {
         second.failed <= max_failed
             && second.response_p50_ns > 0
@@ -75,11 +109,12 @@ pub(crate) fn recovery_seconds(
         .iter()
         .filter(|second| !(is_sparse && is_silent(second)))
         .collect();
+    // A load that ends in an outage has not recovered, even if the outage is too short to be a relapse.
     let final_outage = after
         .iter()
         .rev()
         .take_while(|second| second.succeeded == 0);
-    if is_degraded && final_outage.map(|second| second.failed).sum::<u64>() > failed_limit {
+    if is_degraded && final_outage.map(|second| second.failed).sum::<u64>() > outlier_failures {
         return None;
     }
     let is_far_from_baseline = |second: &&Second| {

@@ -24,6 +24,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     let mut results: Vec<LoadResult> = results.collect::<Result<_, _>>()?;
     // The most degraded load comes first.
     results.sort_by(|a, b| {
+        // A load that is not degraded sorts after all degraded loads.
         let severity = |result: &LoadResult| {
             if result.is_degraded() {
                 result.added_seconds().max(0.0)
@@ -52,20 +53,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         )));
     }
 
-    let mut sentences = Vec::new();
-    for result in &results {
-        sentences.push(result.describe());
-        if !result.is_degraded() {
-            continue;
-        }
-        sentences.push(format!("Latency: {}", result.diagnosis.breakdown));
-        if is_database_full && result.impact.measured.failed > 0 {
-            sentences.push(format!("Cause: {DATABASE_FULL}"));
-        } else if result.impact.is_valid {
-            sentences.push(format!("Cause: {}", result.diagnosis.explanation));
-            sentences.extend(describe_webhook_cost(incident, result));
-        }
-    }
+    let mut sentences = describe_loads(incident, &results, is_database_full);
     let incomplete = timeline.incomplete.iter();
     sentences.extend(
         incomplete.map(|reason| format!("The incident did not run as configured: {reason}")),
@@ -76,10 +64,14 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         .filter(|threshold| threshold.status != ThresholdStatus::Passed);
     sentences.extend(unmet.clone().map(|threshold| threshold.message.clone()));
     let sentences = sentences.join(". ");
-    // Send lag that is small next to the largest effect does not change the conclusion.
-    let mut deciding = results
-        .iter()
-        .take(if worst.is_degraded() { 1 } else { usize::MAX });
+    // If a load is degraded, only the worst load must be valid: delays of the load generator that are small next to the
+    // largest impact do not change the conclusion.
+    let deciding_count = if worst.is_degraded() {
+        1
+    } else {
+        results.len()
+    };
+    let mut deciding = results.iter().take(deciding_count);
     let uncertainty = if let Some(invalid) = deciding.find(|result| !result.impact.is_valid) {
         run::conclude_from(&invalid.phase);
         Some("the load generator was saturated; run kperf-host on a machine with idle CPU cores")
@@ -90,7 +82,7 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
     } else {
         None
     };
-    // Thresholds have bounds of their own.
+    // Thresholds account for the uncertainty themselves, so they still decide the result.
     let has_thresholds =
         !run::thresholds().is_empty() || incident.loads.iter().any(MeasuredLoad::has_thresholds);
     let sentences = match uncertainty {
@@ -117,6 +109,29 @@ pub(crate) fn conclude(incident: &Incident, timeline: &Timeline) -> Result<Verdi
         findings::info(code::INCONCLUSIVE, "a threshold was not evaluated");
     }
     Ok(Verdict::passed_if(passed, sentences))
+}
+
+/// Describes the impact on each load, and for a degraded load also its latency and the cause.
+fn describe_loads(
+    incident: &Incident,
+    results: &[LoadResult],
+    is_database_full: bool,
+) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for result in results {
+        sentences.push(result.describe());
+        if !result.is_degraded() {
+            continue;
+        }
+        sentences.push(format!("Latency: {}", result.diagnosis.breakdown));
+        if is_database_full && result.impact.measured.failed > 0 {
+            sentences.push(format!("Cause: {DATABASE_FULL}"));
+        } else if result.impact.is_valid {
+            sentences.push(format!("Cause: {}", result.diagnosis.explanation));
+            sentences.extend(describe_webhook_cost(incident, result));
+        }
+    }
+    sentences
 }
 
 /// Reports the breakdown of each load. Loads share the servers, so each finding is reported once.

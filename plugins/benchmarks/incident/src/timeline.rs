@@ -27,6 +27,14 @@ const BASELINE_TIMEOUT_SECONDS: u64 = 2;
 const MAX_SKEW_SECONDS: u64 = BASELINE_TIMEOUT_SECONDS + 1;
 const MAX_UNSENT_RATIO: f64 = 0.1;
 const POLL_INTERVAL_MS: u64 = 10;
+/// A checkpoint (a scrape of the servers' metrics) with this timeout continues in the background.
+const NO_WAIT_MS: u64 = 0;
+/// How long a command may still run after the end of the incident.
+const COMMAND_EXIT_TIMEOUT_MS: u64 = 1_000;
+/// Each load is sent once, not multiplied by a number of runners.
+const RUNNERS: u32 = 1;
+/// Commands are passed to the program as written: `$HOME` is not expanded.
+const EXPAND_ENV_VARS: bool = false;
 
 pub(crate) fn phase_names(load: &MeasuredLoad) -> [String; 3] {
     PERIOD_NAMES.map(|period| format!("{} {period}", load.name))
@@ -57,7 +65,11 @@ pub(crate) fn run(
 ) -> Result<Timeline, Failure> {
     let periods = incident.periods;
     let start = |load: &MeasuredLoad| {
-        load::Phase::start(&load.name, &measured_profile(load, periods).to_string(), 1)
+        load::Phase::start(
+            &load.name,
+            &measured_profile(load, periods).to_string(),
+            RUNNERS,
+        )
     };
     servers::checkpoint(SCRAPE_TIMEOUT_MS)?;
     let checkpoint_ns = run::now_ns();
@@ -65,14 +77,14 @@ pub(crate) fn run(
     let run_start_ns = run::now_ns();
     // The server was idle while runners started, which would lower its CPU usage in the baseline.
     if run_start_ns - checkpoint_ns > SECOND_NS {
-        servers::checkpoint(0)?;
+        servers::checkpoint(NO_WAIT_MS)?;
     }
     wait_until(
         "before the incident",
         run_start_ns,
         periods.before.saturating_sub(BASELINE_SCRAPE_LEAD),
     )?;
-    servers::checkpoint(0)?;
+    servers::checkpoint(NO_WAIT_MS)?;
     wait_until("before the incident", run_start_ns, periods.before)?;
     // A load starts its next phase only after the last response of the baseline, which a stall can delay.
     wait_for_phases(incident, |[before, ..]| before, BASELINE_TIMEOUT_SECONDS)?;
@@ -92,7 +104,7 @@ pub(crate) fn run(
     let end_ns = run::now_ns();
     // The server counts a request when it ends, so scrape only after the last response of the period.
     wait_for_phases(incident, |[_, during, _]| during, periods.after)?;
-    servers::checkpoint(0)?;
+    servers::checkpoint(NO_WAIT_MS)?;
     let after_ns = incident_start_ns + periods.during * SECOND_NS;
     if end_ns > after_ns + periods.after * SECOND_NS {
         let message = "the incident outlasted the measured loads, so the recovery time is unknown: lower the counts and rates of \
@@ -135,7 +147,8 @@ fn wait_for_phases(
             let reported_ns = latest.map_or(0, |interval| interval.begin_ns + SECOND_NS);
             reported_ns.max(start_ns) + timeout_seconds * SECOND_NS
         };
-        // Only a finished phase has an impact. That of runners is pending until their load ends.
+        // `impact` fails until the phase has ended. For an ended phase of a runner group, it fails with `pending` until
+        // the whole load ends.
         while run::impact(&phase, &phase).is_err_and(|failure| failure.code != "pending")
             && run::now_ns() < deadline_ns()
         {
@@ -200,14 +213,15 @@ fn start_incident<'a>(
         match &disruption.kind {
             DisruptionKind::Load(spec) => {
                 let profile = disruption_profile(spec, incident.periods);
-                let load = load::Phase::start(name, &profile.to_string(), 1)?;
+                let load = load::Phase::start(name, &profile.to_string(), RUNNERS)?;
                 running.push(ActiveDisruption::Load(name, load));
             }
             // Webhooks are registered before the measured loads start.
             DisruptionKind::Webhook(_) => {}
             DisruptionKind::Command(command) => {
                 running.push(ActiveDisruption::Command(run::Program::start(
-                    command, false,
+                    command,
+                    EXPAND_ENV_VARS,
                 )?));
             }
             DisruptionKind::Objects(objects) => {
@@ -253,7 +267,7 @@ fn stop_incident(
                 }
             }
             ActiveDisruption::Command(program) => {
-                let exit = program.wait(SECOND_NS / 1_000_000)?;
+                let exit = program.wait(COMMAND_EXIT_TIMEOUT_MS)?;
                 let last_line = exit.output.trim().lines().last().unwrap_or_default();
                 if exit.exit_code > 0 {
                     let code = exit.exit_code;
