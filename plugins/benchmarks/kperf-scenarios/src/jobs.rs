@@ -19,7 +19,8 @@ const FIRST_POD_TIMEOUT_MS: u64 = 30_000;
 /// The milestones which show that a pod of a Job has run. A short pod may succeed before the Job counts it as ready.
 const POD_READY: &str = "pod-ready";
 const POD_SUCCEEDED: &str = "pod-succeeded";
-/// The index of the milestone `complete`.
+/// The indices of the milestones `created` and `complete` in [`track`].
+const CREATED: usize = 0;
 const COMPLETE: usize = 3;
 
 /// The parameters of a Job whose pods run to completion.
@@ -99,6 +100,7 @@ fn run_rounds(phase: &load::Phase, job: &JobParams<'_>) -> Result<String, Failur
         completed += 1;
         run::progress("background Jobs completed", completed, 0);
         cluster::delete(&kind(), job.namespace, job.name)?;
+        // The host provides the milestone `gone`, which counts deleted objects.
         if !wait_for_milestone(phase, &tracker, "gone", started)? || phase.ended_within(PAUSE_MS)? {
             break;
         }
@@ -121,7 +123,7 @@ pub fn report_completion(tracker: &Tracker) {
     let mut jobs = Vec::from_iter(jobs.map(|job| {
         (
             job.arrival_ns(),
-            tracked_objects::sample(&job, 0, COMPLETE, now_ns),
+            tracked_objects::sample(&job, CREATED, COMPLETE, now_ns),
         )
     }));
     let slowest_ns = jobs

@@ -35,21 +35,49 @@ const DEFAULT_SECONDS: u64 = 80;
 /// One year. A longer duration is assumed to be a typo.
 const MAX_SECONDS: u64 = 365 * 24 * 60 * 60;
 
-/// For each phase: its size, its duration out of [`DEFAULT_SECONDS`], and the shares of LISTs from the watch cache and
-/// from etcd.
-const PHASES: [(RunnerSize, u64, [u32; 2]); 3] = [
-    (size(10, 5, 10), 30, [70, 30]),
-    (size(100, 20, 50), 20, [60, 40]),
-    (size(25, 10, 20), 30, [80, 20]),
-];
-
-const fn size(rate: u32, conns: u32, clients: u32) -> RunnerSize {
-    RunnerSize {
-        rate,
-        conns,
-        clients,
-    }
+struct Phase {
+    size: RunnerSize,
+    /// The duration out of [`DEFAULT_SECONDS`].
+    seconds: u64,
+    /// The shares of LISTs from the watch cache.
+    stale_shares: u32,
+    /// The shares of LISTs from etcd.
+    quorum_shares: u32,
 }
+
+/// Baseline, spike and recovery.
+const PHASES: [Phase; 3] = [
+    Phase {
+        size: RunnerSize {
+            rate: 10,
+            conns: 5,
+            clients: 10,
+        },
+        seconds: 30,
+        stale_shares: 70,
+        quorum_shares: 30,
+    },
+    Phase {
+        size: RunnerSize {
+            rate: 100,
+            conns: 20,
+            clients: 50,
+        },
+        seconds: 20,
+        stale_shares: 60,
+        quorum_shares: 40,
+    },
+    Phase {
+        size: RunnerSize {
+            rate: 25,
+            conns: 10,
+            clients: 20,
+        },
+        seconds: 30,
+        stale_shares: 80,
+        quorum_shares: 20,
+    },
+];
 
 fn specs(load: &LoadConfig) -> Vec<Value> {
     let total_seconds = load.duration.unwrap_or(DEFAULT_SECONDS);
@@ -59,14 +87,21 @@ fn specs(load: &LoadConfig) -> Vec<Value> {
     };
     PHASES
         .iter()
-        .map(|(size, seconds, [stale, quorum])| {
+        .map(|phase| {
             let requests = vec![
-                stale_list(*stale, PODS, ListOptions::default()),
-                quorum_list(*quorum, PODS, paginated),
+                stale_list(phase.stale_shares, PODS, ListOptions::default()),
+                quorum_list(phase.quorum_shares, PODS, paginated),
             ];
             // The schema limits the duration, so this never overflows.
-            let phase_seconds = total_seconds.saturating_mul(*seconds) / DEFAULT_SECONDS;
-            spec_with_length(load, *size, 0, phase_seconds.max(1), requests)
+            let phase_seconds = total_seconds.saturating_mul(phase.seconds) / DEFAULT_SECONDS;
+            let unset_total = 0;
+            spec_with_length(
+                load,
+                phase.size,
+                unset_total,
+                phase_seconds.max(1),
+                requests,
+            )
         })
         .collect()
 }
