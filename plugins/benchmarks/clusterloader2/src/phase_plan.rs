@@ -1,5 +1,8 @@
 //! Plans and schedules the actions of a step with phases. Planning does not access the cluster, so a dry run uses the
 //! same plan.
+//!
+//! A *step* of the test has concurrent *phases*. An *action* creates, patches or deletes one *bundle*: the objects that a phase
+//! treats as one replica. A phase's *tuning set* paces its actions.
 
 use std::collections::BTreeMap;
 
@@ -163,6 +166,7 @@ impl Planner {
                 *earliest_ns = wait_ns;
             }
         }
+        // Later steps continue with the limiter that this step has used.
         if paced.is_empty() {
             *limiter = closed_loop_limiter;
         }
@@ -187,7 +191,7 @@ fn request_count(
     }
 }
 
-/// Interleaves the actions of phases that share a token bucket, round-robin.
+/// Interleaves the actions of phases that share a token bucket, round-robin. Returns pairs of phase and action index.
 fn interleave(phase_actions: &[Vec<BundleAction>], phases: &[u32]) -> Vec<(u32, u32)> {
     let action_count = |phase: u32| phase_actions.get(phase as usize).map_or(0, Vec::len) as u32;
     let max_count = phases

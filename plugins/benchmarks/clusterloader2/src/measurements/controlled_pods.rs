@@ -1,4 +1,7 @@
 //! `WaitForControlledPodsRunning`: waits until controllers have all their pods running.
+//!
+//! A tracker watches the controllers from `start` onwards. The pod counts of built-in kinds come from their status. For other
+//! kinds, the pods are watched too. `gather` also waits until surplus pods and the pods of deleted controllers are gone.
 
 mod controller_status;
 mod owned_pods;
@@ -12,6 +15,13 @@ use crate::execute::{self, Execution, StepError, WaitProgress};
 use crate::test_config::decode::Fields;
 use controller_status::{CAPTURES, Controller, Tolerance, is_terminating};
 use owned_pods::{OwnedPods, Owner};
+
+/// A poll that is overdue by more than this time was blocked.
+const MAX_POLL_DELAY_NS: u64 = 2 * SEC;
+/// The pause after a poll is at least this multiple of the poll's duration.
+const POLL_PAUSE_FACTOR: u64 = 20;
+/// The index of `metadata.generation` in both [`CAPTURES`] and [`owned_pods::OWNER_CAPTURES`].
+const GENERATION: usize = 0;
 
 /// True for the built-in kinds whose status has pod counts. The group is checked because a custom resource may use the
 /// same kind name.
@@ -74,6 +84,7 @@ impl Task {
                 missing_pods: fields.count("countErrorMargin")?.unwrap_or(0).into(),
             },
         };
+        // Accepted, but used only by `gather`.
         fields.take("syncTimeout");
         Ok(start)
     }
@@ -208,11 +219,12 @@ impl ControllerTracker {
         }
     }
 
+    /// Updates the wait of each controller, and schedules the next poll. Returns the current state of the controllers.
     fn poll(&mut self) -> Vec<ControllerSnapshot> {
         let start_ns = run::now_ns();
         // Controllers may have become ready while polling was blocked, for example during `Exec`. Extend the deadlines
         // by that time.
-        let blocked_ns = start_ns.saturating_sub(self.next_poll_ns + 2 * SEC);
+        let blocked_ns = start_ns.saturating_sub(self.next_poll_ns + MAX_POLL_DELAY_NS);
         for wait in self.waits.values_mut() {
             wait.deadline_ns = wait.deadline_ns.saturating_add(blocked_ns);
         }
@@ -251,7 +263,7 @@ impl ControllerTracker {
             }
         }
         let end_ns = run::now_ns();
-        self.next_poll_ns = end_ns + SEC.max(20 * (end_ns - start_ns));
+        self.next_poll_ns = end_ns + SEC.max(POLL_PAUSE_FACTOR * (end_ns - start_ns));
         snapshots
     }
 
@@ -261,13 +273,16 @@ impl ControllerTracker {
         execution: &mut Execution<'_>,
         sync_timeout_ns: u64,
     ) -> Result<(), StepError> {
-        let (count, timeout_ns) = (|| self.objects.observed_count(), self.deadline_from(0));
+        let count = || self.objects.observed_count();
+        // A deadline from time 0 is the timeout itself, or the maximum if there is no timeout.
+        let timeout_ns = self.deadline_from(0);
         self.expected
             .wait_for_first(count, timeout_ns, execution)
             .await?;
         self.sync(execution, sync_timeout_ns).await?;
         let kind = self.kind.kind.clone();
         let (mut total, mut timed_out, mut snapshots) = (0, Vec::new(), Vec::new());
+        // This wait needs no timeout, because each controller has its own deadline.
         execution
             .wait(u64::MAX, |_| {
                 snapshots = self.poll();
@@ -298,25 +313,44 @@ impl ControllerTracker {
         if let Some(pods) = &self.pods {
             return self.wait_for_orphans(pods, &snapshots, execution).await;
         }
-        // Only some kinds report terminating pods in their status. If missing pods are tolerated, terminating pods may
-        // remain.
+        // If missing pods are tolerated, terminating pods may remain.
         if execution.shared.may_terminate.get() && self.tolerance.missing_pods == 0 {
-            for object in snapshots.iter().filter(|object| object.deleted_ns == 0) {
-                let reports_terminating = object.controller().terminating(&kind).is_some();
-                let wait = self.waits.get(&object.uid);
-                let Some(wait) = wait.filter(|wait| !reports_terminating && !wait.old_pods_gone)
-                else {
-                    continue;
-                };
-                // Pods that were evicted in the meantime need time to terminate.
-                let deadline_ns = wait.deadline_ns.max(run::now_ns() + MINUTE);
-                self.wait_for_pod_deletion(object, execution, deadline_ns)
-                    .await?;
-                if let Some(wait) = self.waits.get_mut(&object.uid) {
-                    wait.old_pods_gone = true;
-                }
+            self.wait_for_terminating_pods(&snapshots, execution)
+                .await?;
+        }
+        self.wait_for_deleted_controllers(&snapshots, execution)
+            .await
+    }
+
+    /// Waits for the terminating pods of the controllers whose status does not report such pods.
+    async fn wait_for_terminating_pods(
+        &mut self,
+        snapshots: &[ControllerSnapshot],
+        execution: &Execution<'_>,
+    ) -> Result<(), StepError> {
+        for object in snapshots.iter().filter(|object| object.deleted_ns == 0) {
+            let reports_terminating = object.controller().terminating(&self.kind.kind).is_some();
+            let wait = self.waits.get(&object.uid);
+            let Some(wait) = wait.filter(|wait| !reports_terminating && !wait.old_pods_gone) else {
+                continue;
+            };
+            // Pods that were evicted in the meantime need time to terminate.
+            let deadline_ns = wait.deadline_ns.max(run::now_ns() + MINUTE);
+            self.wait_for_pod_deletion(object, execution, deadline_ns)
+                .await?;
+            if let Some(wait) = self.waits.get_mut(&object.uid) {
+                wait.old_pods_gone = true;
             }
         }
+        Ok(())
+    }
+
+    /// Waits until the pods of deleted controllers are gone.
+    async fn wait_for_deleted_controllers(
+        &mut self,
+        snapshots: &[ControllerSnapshot],
+        execution: &Execution<'_>,
+    ) -> Result<(), StepError> {
         for object in snapshots.iter().filter(|object| object.deleted_ns > 0) {
             // A new controller with the same name has pods with the same labels, and those pods do not go away.
             let has_successor = snapshots.iter().any(|other| {
@@ -334,7 +368,7 @@ impl ControllerTracker {
         Ok(())
     }
 
-    /// Waits until the pods of deleted owners are deleted or have terminated.
+    /// For kinds whose pods are watched, waits until the pods of deleted owners are deleted or have terminated.
     async fn wait_for_orphans(
         &self,
         pods: &OwnedPods,
@@ -380,7 +414,7 @@ impl ControllerTracker {
                     .timestamps
                     .first()
                     .map_or(0, |stamp| stamp.received_ns),
-                generation: workload::tracked_objects::capture(object, 0)
+                generation: workload::tracked_objects::capture(object, GENERATION)
                     .as_u64()
                     .unwrap_or(0),
                 captures: object.captures.clone(),

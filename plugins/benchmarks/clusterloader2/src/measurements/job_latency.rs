@@ -19,11 +19,16 @@ pub enum Task {
     },
 }
 
+/// Indices of the milestones in [`tracker_options`].
+const CREATE: usize = 0;
+const START: usize = 1;
+const COMPLETE: usize = 2;
+
 /// Names of the transitions, with the indices of their two milestones.
 const TRANSITIONS: [(&str, usize, usize); 3] = [
-    (metric::CREATE_TO_START.as_str(), 0, 1),
-    (metric::START_TO_COMPLETE.as_str(), 1, 2),
-    (metric::CREATE_TO_COMPLETE.as_str(), 0, 2),
+    (metric::CREATE_TO_START.as_str(), CREATE, START),
+    (metric::START_TO_COMPLETE.as_str(), START, COMPLETE),
+    (metric::CREATE_TO_COMPLETE.as_str(), CREATE, COMPLETE),
 ];
 
 impl Task {

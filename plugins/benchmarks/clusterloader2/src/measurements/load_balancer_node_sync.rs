@@ -88,6 +88,7 @@ async fn measure(
     let (total, mut latencies) = (waiting.len() as u64, SyncLatencies::new());
     let start_ns = run::now_ns();
     let result = match set_exclude_label(&node, Some("true")) {
+        // A denied patch changed nothing. After any other failure the label may be set, so it is removed below.
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
             return Err(failure.into());
         }
@@ -125,6 +126,10 @@ async fn measure(
     result
 }
 
+/// Indices of the fields that are captured from an Event.
+const INVOLVED_OBJECT: usize = 0;
+const COUNT: usize = 1;
+
 /// Watches the events that a cloud controller emits after it has updated a load balancer's nodes.
 struct UpdateEvents {
     events: Tracker,
@@ -140,7 +145,7 @@ impl UpdateEvents {
         let events = Tracker::start(&events.capture("/involvedObject").capture("/count"))?;
         let initial_counts = events
             .all_records()
-            .map(|event| capture(&event, 1))
+            .map(|event| capture(&event, COUNT))
             .collect();
         Ok(Self {
             events,
@@ -160,10 +165,10 @@ impl UpdateEvents {
                         .first()
                         .filter(|stamp| stamp.exact)
                         .map_or(0, |stamp| stamp.received_ns),
-                    Some(count) if *count != capture(&event, 1) => run::now_ns(),
+                    Some(count) if *count != capture(&event, COUNT) => run::now_ns(),
                     Some(_) => return None,
                 };
-                let service = capture(&event, 0);
+                let service = capture(&event, INVOLVED_OBJECT);
                 let text = |key: &str| service[key].as_str().unwrap_or_default().to_owned();
                 Some(((text("namespace"), text("name")), seen_ns))
             })

@@ -157,6 +157,7 @@ impl TrafficSpec {
     }
 
     async fn gather(&self, identifier: &str, execution: &Execution<'_>) -> Result<(), StepError> {
+        // The clients get one extra second to report for every ten pairs, and at least 10 s.
         let grace_ns = (self.pairs as u64 / 10).max(10) * SEC;
         let (mut results, mut errors) = (Vec::<Vec<f64>>::new(), Vec::new());
         let timeout_ns = self.duration_ns.saturating_add(START_DELAY_NS + grace_ns);
@@ -209,8 +210,9 @@ impl TrafficSpec {
             .iter()
             .filter(|(protocol, ..)| *protocol == self.protocol);
         let items = metrics.map(|&(_, name, unit, index)| {
-            // iperf's latencies are negative if the clocks of the nodes differ.
             let values = results.iter().filter_map(|result| result.get(index));
+            // iperf's latencies are negative if the clocks of the nodes differ. The percentiles of several pairs count
+            // such values as 0. The value of a single pair is reported unchanged.
             let min_value = if self.pairs > 1 { 0.0 } else { f64::MIN };
             let mut values: Vec<f64> = values.map(|value| value.max(min_value)).collect();
             values.sort_by(f64::total_cmp);

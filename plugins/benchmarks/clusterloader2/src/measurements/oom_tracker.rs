@@ -88,7 +88,8 @@ impl OomPolicy {
         });
         execution.report_document("ClusterOOMsTracker", &summary);
         for message in aggregated {
-            execution.report_violation(code::OUT_OF_MEMORY, message, false);
+            let is_enforced = false;
+            execution.report_violation(code::OUT_OF_MEMORY, message, is_enforced);
         }
         for OomKill { node, process, .. } in &summary.failures {
             let message = format!("{process} was OOM-killed on {node}");
@@ -126,20 +127,27 @@ const CAPTURES: [&str; 5] = [
     "/firstTimestamp",
     "/count",
 ];
+/// Indices into [`CAPTURES`].
+const NODE_INDEX: usize = 0;
+const MESSAGE_INDEX: usize = 1;
+const EVENT_TIME_INDEX: usize = 2;
+const FIRST_TIMESTAMP_INDEX: usize = 3;
 const COUNT_INDEX: usize = 4;
 
 impl OomKill {
     fn from_captures(captures: &[String]) -> Self {
         let text =
             |index: usize| -> Option<String> { serde_json::from_str(captures.get(index)?).ok() };
-        let message = text(1).unwrap_or_default();
+        let message = text(MESSAGE_INDEX).unwrap_or_default();
         let (pid, process, memory) = parse_oom_message(&message).unwrap_or_default();
         Self {
-            node: text(0).unwrap_or_default(),
+            node: text(NODE_INDEX).unwrap_or_default(),
             process: process.to_owned(),
             memory: memory.to_owned(),
             pid: pid.to_owned(),
-            time: text(2).or_else(|| text(3)).unwrap_or_default(),
+            time: text(EVENT_TIME_INDEX)
+                .or_else(|| text(FIRST_TIMESTAMP_INDEX))
+                .unwrap_or_default(),
         }
     }
 }

@@ -1,4 +1,7 @@
 //! `PodStartupLatency`: how long pods take to start.
+//!
+//! A *planned* pod is one that an object created by the test, such as a Deployment, should lead to. Planned pods that never
+//! appear count against the thresholds.
 
 pub mod transition_latencies;
 
@@ -179,7 +182,8 @@ impl Execution<'_> {
         };
         // Take the state only now, so that the pods can still be reported if the run is interrupted earlier.
         let state = self.state.pod_startup.take()?;
-        self.measure_startup(identifier, &state, &scheduled_at, true);
+        let evaluate_thresholds = true;
+        self.measure_startup(identifier, &state, &scheduled_at, evaluate_thresholds);
         Ok(())
     }
 
@@ -187,7 +191,13 @@ impl Execution<'_> {
     pub(crate) fn report_ungathered_startup(&mut self, identifier: &str) {
         if let Ok(mut state) = self.state.pod_startup.take() {
             state.expect_planned_pods();
-            self.measure_startup(identifier, &state, &ScheduleTimes::new(), false);
+            let evaluate_thresholds = false;
+            self.measure_startup(
+                identifier,
+                &state,
+                &ScheduleTimes::new(),
+                evaluate_thresholds,
+            );
         }
     }
 
@@ -230,6 +240,11 @@ impl Execution<'_> {
 
     /// Reads the scheduling timestamp of each pod from the scheduler's Events.
     fn scheduled_at(&self, selector: &Selector, scheduler: &str) -> Result<ScheduleTimes, Failure> {
+        // Indices of the captured fields.
+        const POD_NAME: usize = 0;
+        const REASON: usize = 1;
+        const EVENT_TIME: usize = 2;
+        const FIRST_TIMESTAMP: usize = 3;
         let event_selector = Selector {
             namespace: selector.namespace.clone(),
             labels: String::new(),
@@ -250,12 +265,15 @@ impl Execution<'_> {
             let text = |index: usize| -> Option<String> {
                 serde_json::from_str(event.captures.get(index)?).ok()
             };
-            if text(1).as_deref() != Some("Scheduled") {
+            if text(REASON).as_deref() != Some("Scheduled") {
                 return;
             }
             let time = |index: usize| parse_unix_us(&text(index)?);
             // Older Events have only `firstTimestamp`, in whole seconds.
-            if let (Some(pod), Some(time_us)) = (text(0), time(2).or_else(|| time(3))) {
+            if let (Some(pod), Some(time_us)) = (
+                text(POD_NAME),
+                time(EVENT_TIME).or_else(|| time(FIRST_TIMESTAMP)),
+            ) {
                 scheduled_at.insert((event.namespace.clone(), pod), time_us);
             }
         });
@@ -348,7 +366,18 @@ impl Execution<'_> {
             let labels = [&base[..], &[label("percentile", percentile.to_string())]].concat();
             run::report_metric(metric::THRESHOLD, ns as f64 / 1e9, "seconds", &labels);
         }
-        if uncreated > 0 && evaluate_thresholds {
+        if evaluate_thresholds {
+            self.report_pods_that_never_ran(startups, uncreated, &base);
+        }
+    }
+
+    fn report_pods_that_never_ran(
+        &mut self,
+        startups: &PodStartups,
+        uncreated: u64,
+        labels: &[Label],
+    ) {
+        if uncreated > 0 {
             let pods = kperf_text::count(uncreated, "pod");
             self.report_problem(
                 code::PODS_NEVER_RAN,
@@ -356,12 +385,12 @@ impl Execution<'_> {
             );
         }
         let never_ran = startups.never_ran();
-        if never_ran.len() > 0 && evaluate_thresholds {
+        if never_ran.len() > 0 {
             run::report_metric(
                 metric::PODS_NEVER_RAN,
                 never_ran.len() as f64,
                 "objects",
-                &base,
+                labels,
             );
             let (total, count) = (startups.count(PodSet::All), never_ran.len());
             let listed: Vec<&str> = never_ran.take(MAX_LISTED).collect();

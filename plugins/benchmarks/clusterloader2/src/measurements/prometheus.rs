@@ -178,6 +178,7 @@ impl Task {
                 is_enforced,
             } => {
                 let state = execution.state.prometheus.get()?;
+                // Some methods take their parameters from `start` instead of `gather`.
                 let (query, is_enforced) = match query {
                     MeasurementQuery::Queries(None) => (&state.query, *is_enforced),
                     MeasurementQuery::Latency(latency) if latency.is_configured_at_start() => {
@@ -187,13 +188,14 @@ impl Task {
                 };
                 let window = window_since(state.start_ns);
                 let violations = query.evaluate(method, identifier, &window, execution)?;
-                match query {
-                    _ if violations.is_some() => {}
-                    // This method has no threshold.
-                    MeasurementQuery::Scheduler => execution.is_skipped = true,
-                    _ if is_enforced => execution
-                        .report_no_samples("Prometheus has no data; check its scrape targets"),
-                    _ => {}
+                if violations.is_none() {
+                    match query {
+                        // This method has no threshold.
+                        MeasurementQuery::Scheduler => execution.is_skipped = true,
+                        _ if is_enforced => execution
+                            .report_no_samples("Prometheus has no data; check its scrape targets"),
+                        _ => {}
+                    }
                 }
                 for violation in violations.into_iter().flatten() {
                     execution.report_violation(code::THRESHOLD_EXCEEDED, violation, is_enforced);

@@ -12,6 +12,12 @@ use crate::{
     names::{code, metric},
 };
 
+/// Indices of the milestones. Pods have only `CREATE`.
+const CREATE: usize = 0;
+const ALLOCATE: usize = 1;
+/// Index of the field that is captured from a claim.
+const OWNER_POD_UID: usize = 0;
+
 #[derive(Clone, Debug)]
 pub enum Task {
     /// Start tracking claims and the pods that use them.
@@ -84,11 +90,13 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     state.claims.stop();
     state.pods.stop();
     let pods: BTreeMap<String, Timestamp> = (state.pods.objects())
-        .map(|pod| (pod.uid.clone(), stamp(&pod, 0)))
+        .map(|pod| (pod.uid.clone(), stamp(&pod, CREATE)))
         .collect();
     let (claims, end_ns) = (Vec::from_iter(state.claims.objects()), run::now_ns());
     let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
-    let allocations = claims.iter().map(|claim| sample(claim, 0, 1, end_ns));
+    let allocations = claims
+        .iter()
+        .map(|claim| sample(claim, CREATE, ALLOCATE, end_ns));
     let mut allocations = state.claims.samples("resourceclaims", allocations);
     let arrivals_ns = Vec::from_iter(claims.iter().map(ObjectRecord::arrival_ns));
     let allocation = tracking::report_latencies_by_arrival(
@@ -113,11 +121,11 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         findings::warning(code::CLAIMS_WITHOUT_TIMES, &message);
     }
     let after_pod = claims.iter().filter_map(|claim| {
-        let pod_created = pods.get(capture(claim, 0).as_str()?).copied();
+        let pod_created = pods.get(capture(claim, OWNER_POD_UID).as_str()?).copied();
         let pod_created = pod_created.unwrap_or(Timestamp::at(0));
         Some((
             pod_created.received_ns,
-            LatencySample::between(&pod_created, &stamp(claim, 0), end_ns),
+            LatencySample::between(&pod_created, &stamp(claim, CREATE), end_ns),
         ))
     });
     let (arrivals_ns, after_pod): (Vec<_>, Vec<_>) = after_pod.unzip();

@@ -100,6 +100,7 @@ fn gather(
     state.pods.stop();
     let mut changes = Vec::new();
     state.pods.for_each(|pod| {
+        // The timestamps are in the order scheduled, terminating, deleted. 0 means not reached.
         let mut times = pod.timestamps.iter().map(|stamp| stamp.received_ns);
         let Some(scheduled_ns) = times.next().filter(|ns| *ns > 0) else {
             return;

@@ -30,6 +30,7 @@ const INGRESSES: usize = 3;
 /// ClusterLoader2's names for the service types. Load balancers and ingresses get their address asynchronously.
 const TYPES: [&str; 4] = ["clusterip", "nodeport", "loadbalancer", "ingress"];
 
+/// The name of each latency, with the indices of its start and its end.
 const TRANSITIONS: [(&str, usize, usize); 4] = [
     ("create_to_available", CREATE, AVAILABLE),
     ("create_to_assigned", CREATE, ASSIGNED),
@@ -185,7 +186,8 @@ impl ServiceTracker {
         self.prober = Some(prober);
     }
 
-    /// Converts each measured object of a type, together with the time at which it became reachable.
+    /// Converts each measured object of a type, together with the time at which it became reachable. Without a prober,
+    /// only the types that get their address later are measured.
     fn map_objects<T>(
         &self,
         wanted_type: &str,
@@ -250,8 +252,9 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
     for service_type in TYPES {
         let received = tracker.timestamps(service_type);
         has_services |= !received.is_empty();
+        // Only `create_to_available` applies to a service that has its address from the start.
         let count = if is_assigned_later(service_type) {
-            4
+            TRANSITIONS.len()
         } else {
             1
         };

@@ -84,7 +84,8 @@ impl WaitParams {
         })
     }
 
-    /// See [`super::Task::watch`].
+    /// Returns the kind and the namespace to declare in a dry run: an empty name for a cluster-wide watch, or `None` for
+    /// the namespaces of the test.
     pub(super) fn watch(&self) -> (Kind, Option<&str>) {
         let is_cluster_wide = !matches!(self.scope, ObjectScope::Range { .. });
         (self.kind.clone(), is_cluster_wide.then_some(""))

@@ -96,7 +96,8 @@ impl Test {
             unknown: &mut unknown,
             notes: &mut notes,
         };
-        flattener.add(std::mem::take(&mut config.steps), 0)?;
+        let depth = 0;
+        flattener.add(std::mem::take(&mut config.steps), depth)?;
         let steps = flattener.steps;
         let missing = sources
             .skipped_steps
@@ -113,13 +114,14 @@ impl Test {
         let mut validated_steps = Vec::with_capacity(steps.len());
         let (mut started, mut skipped_measurements) = (BTreeSet::new(), BTreeMap::new());
         let mut unmatched_skips = BTreeSet::from_iter(&sources.skipped_measurements);
-        let mut is_skipped = |names: &[&str]| {
+        // Also records that these names of `skipMeasurements` have matched something.
+        let mut match_skip = |names: &[&str]| {
             unmatched_skips.retain(|name| !names.contains(&name.as_str()));
             let mut skips = sources.skipped_measurements.iter();
             skips.any(|name| names.contains(&name.as_str()))
         };
-        let has_chaos_monkey = config.has_chaos_monkey && !is_skipped(&[CHAOS_MONKEY]);
-        if has_chaos_monkey != config.has_chaos_monkey {
+        let has_chaos_monkey = config.has_chaos_monkey && !match_skip(&[CHAOS_MONKEY]);
+        if config.has_chaos_monkey && !has_chaos_monkey {
             notes.push("skipMeasurements: chaosMonkey is skipped, so no node fails".to_owned());
         }
         for (index, step) in steps.into_iter().enumerate() {
@@ -127,7 +129,7 @@ impl Test {
             let work = match step.work {
                 Work::Measurements(mut calls) => {
                     for call in &mut calls {
-                        if is_skipped(&[&call.method, &call.identifier]) {
+                        if match_skip(&[&call.method, &call.identifier]) {
                             call.task = Task::Skipped;
                         }
                         call.task.read_files(sources, &mut notes)?;

@@ -24,6 +24,11 @@ pub(super) const OWNER_CAPTURES: [&str; 5] = [
     "/status/desiredNumberScheduled",
     "/spec/template/spec",
 ];
+/// Indices into [`OWNER_CAPTURES`].
+const REPLICAS: usize = 1;
+const PARALLELISM: usize = 2;
+const DESIRED_SCHEDULED: usize = 3;
+const TEMPLATE_SPEC: usize = 4;
 
 /// Only the containers of the pod spec are captured. The full spec differs between pods, so the tracker could not
 /// deduplicate it.
@@ -34,6 +39,12 @@ const POD_CAPTURES: [&str; 5] = [
     "/status/conditions/[type=Ready]/status",
     "/spec/containers",
 ];
+/// Indices into [`POD_CAPTURES`].
+const OWNER_REFERENCES: usize = 0;
+const DELETION_TIMESTAMP: usize = 1;
+const PHASE: usize = 2;
+const READY_STATUS: usize = 3;
+const CONTAINERS: usize = 4;
 
 /// A watch on all pods in the namespaces of a measurement.
 pub(super) struct OwnedPods(TrackerSet);
@@ -61,7 +72,7 @@ impl OwnedPods {
     pub(super) fn by_owner(&self) -> PodsByOwner {
         let mut pods: BTreeMap<String, Vec<Pod>> = BTreeMap::new();
         self.0.for_each_present(|pod| {
-            let references = capture(pod, 0);
+            let references = capture(pod, OWNER_REFERENCES);
             let mut references = references.as_array().into_iter().flatten();
             let controller = references.find(|reference| reference["controller"] == true);
             if let Some(uid) = controller.and_then(|reference| reference["uid"].as_str()) {
@@ -103,15 +114,15 @@ pub(super) struct Pod {
 
 impl Pod {
     fn new(pod: &ObjectRecord) -> Self {
-        let state = match capture(pod, 2).as_str() {
-            _ if !capture(pod, 1).is_null() => PodState::Other,
-            Some("Running") if capture(pod, 3) == "True" => PodState::Ready,
+        let state = match capture(pod, PHASE).as_str() {
+            _ if !capture(pod, DELETION_TIMESTAMP).is_null() => PodState::Other,
+            Some("Running") if capture(pod, READY_STATUS) == "True" => PodState::Ready,
             Some("Succeeded" | "Failed") => PodState::Inactive,
             _ => PodState::Other,
         };
         Self {
             state,
-            containers: pod.captures.get(4).cloned().unwrap_or_default(),
+            containers: pod.captures.get(CONTAINERS).cloned().unwrap_or_default(),
         }
     }
 }
@@ -137,13 +148,16 @@ impl Owner {
             serde_json::from_str(json).unwrap_or_default()
         };
         let replicas = match kind {
-            "Job" => value(2),
-            "DaemonSet" => value(3),
-            _ => value(1),
+            "Job" => value(PARALLELISM),
+            "DaemonSet" => value(DESIRED_SCHEDULED),
+            _ => value(REPLICAS),
         };
         Self {
             replicas: replicas.as_u64().unwrap_or(0),
-            containers: value(4).get("containers").cloned().unwrap_or_default(),
+            containers: value(TEMPLATE_SPEC)
+                .get("containers")
+                .cloned()
+                .unwrap_or_default(),
         }
     }
 

@@ -82,6 +82,7 @@ impl KubeletScraper {
         let count = nodes.len() as u64;
         for (index, node) in (0..).zip(nodes) {
             let schedule = cluster::CallTimes {
+                // Spread the first scrapes evenly over one interval.
                 after_ms: SCRAPE_INTERVAL_MS * index / count,
                 every_ms: match node.is_control_plane {
                     true => CONTROL_PLANE_SCRAPE_INTERVAL_MS,
@@ -110,6 +111,7 @@ impl KubeletScraper {
         self.scrapes.clear();
     }
 
+    /// Reads all buffered responses. Waits up to `wait_ns` in total for nodes whose first response is outstanding.
     fn collect_responses(&mut self, wait_ns: u64) {
         let now_ns = run::now_ns();
         let mut scrapes = std::mem::take(&mut self.scrapes);
