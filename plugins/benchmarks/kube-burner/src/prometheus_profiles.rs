@@ -37,6 +37,7 @@ fn seconds(ns: u64) -> u64 {
     ns.div_ceil(1_000_000_000)
 }
 
+/// An entry of a profile: an alert if it has `expr`, and otherwise a metric.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct Query {
@@ -121,6 +122,7 @@ impl Profiles {
         if self.names.is_empty() {
             return Ok(());
         }
+        // This trivial query only probes for a server. It fails with `not-found` if the user has specified none.
         match prometheus::query("vector(1)") {
             Err(failure) if failure.code == "interrupted" => return Err(failure),
             Err(failure) if failure.code == "not-found" => {
@@ -201,7 +203,7 @@ impl Profiles {
         problems: &mut Problems,
         alerts: &mut Vec<Value>,
     ) -> Result<(), Failure> {
-        let applies = |query: &&Query| window.has_metrics || !query.expr.is_empty();
+        let applies = |query: &&Query| window.has_metrics || query.is_alert();
         for query in self.queries.iter().filter(applies) {
             run::progress(&format!("query Prometheus for job {}", window.job), 0, 0);
             let now_ns = run::now_ns();
@@ -217,7 +219,7 @@ impl Profiles {
             }
             let expression = query.window_expression(window, now_ns, &self.environment)?;
             match prometheus::query(&expression) {
-                Ok(samples) if query.expr.is_empty() => query.report(window, "", &samples),
+                Ok(samples) if !query.is_alert() => query.report(window, "", &samples),
                 Ok(samples) => {
                     for sample in &samples {
                         alerts.push(query.fire(window, sample, problems)?);
@@ -240,6 +242,10 @@ impl Profiles {
 }
 
 impl Query {
+    fn is_alert(&self) -> bool {
+        !self.expr.is_empty()
+    }
+
     /// Maps the severities of kube-burner's alert profiles.
     fn severity(&self) -> Severity {
         match &*self.severity {
@@ -261,7 +267,7 @@ impl Query {
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
         let ago_ns = now_ns.saturating_sub(window.end_ns);
-        if self.expr.is_empty() && self.instant {
+        if !self.is_alert() && self.instant {
             return self.instant_expression(window, ago_ns, environment);
         }
         let expression = self.render_expression(window, environment)?;
@@ -274,9 +280,10 @@ impl Query {
         // A step longer than the job might have no evaluation point within the job.
         let step = step.min(length);
         let range = format!("[{length}s:{step}s] offset {ago}s");
-        Ok(match &*self.expr {
-            "" => mean_with_names(&expression, &range),
-            _ => format!("last_over_time(({expression}){range})"),
+        Ok(if self.is_alert() {
+            format!("last_over_time(({expression}){range})")
+        } else {
+            mean_with_names(&expression, &range)
         })
     }
 
@@ -302,14 +309,15 @@ impl Query {
         let length = window.length_s();
         // kube-burner uses whole minutes for alerts. For a short job that would be 0, a range that Prometheus rejects.
         let elapsed = match length / 60 {
-            minutes if minutes > 0 && !self.expr.is_empty() => format!("{minutes}m"),
+            minutes if minutes > 0 && self.is_alert() => format!("{minutes}m"),
             _ => format!("{length}s"),
         };
         let mut variables = json!(environment);
         variables["elapsed"] = elapsed.into();
-        let text = match &*self.expr {
-            "" => &self.query,
-            expr => expr,
+        let text = if self.is_alert() {
+            &self.expr
+        } else {
+            &self.query
         };
         let mut text = render(text, &variables)?;
         // A comment would swallow the parenthesis that follows.
@@ -344,7 +352,7 @@ impl Query {
         }
     }
 
-    /// Reports the alert as a finding, and returns its entry for the `alerts` document.
+    /// Reports the alert as a finding, and returns its entry for the `kube-burner-alerts` document.
     fn fire(
         &self,
         window: &JobWindow,

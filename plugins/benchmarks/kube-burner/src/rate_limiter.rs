@@ -11,7 +11,7 @@ const BATCH_SIZE: usize = 64;
 /// While a measurement needs polling, operations are queued at most this long before their scheduled time, because a
 /// full bulk queue would block the polling.
 const MAX_LOOKAHEAD_NS: u64 = 1_000_000_000;
-/// A bulk operation that rendering prolongs by less causes no warning.
+/// Slow rendering of objects causes a warning only if it prolongs a bulk operation by more than this time.
 const MAX_RENDERING_DELAY_NS: f64 = 5e8;
 
 /// A token bucket that uses the run's clock.
@@ -60,6 +60,8 @@ fn sleep_until(at_ns: u64) -> Result<(), Failure> {
 }
 
 /// A rate-limited bulk operation. It appears as one phase in the report.
+///
+/// The background task, if one is set, polls a measurement. It runs only when this plugin calls it or sleeps.
 pub(crate) struct PacedBulk {
     name: String,
     bulk: Bulk,
@@ -143,9 +145,12 @@ impl PacedBulk {
             sleep_until(self.last_scheduled_ns).ok();
         }
         let outcome = self.bulk.finish()?;
-        // The host cannot detect this delay, because an operation is scheduled only once it is rendered.
-        let delay_ns = self.rendering_ns as f64 - self.pushed as f64 * limiter.interval_ns;
-        if delay_ns > MAX_RENDERING_DELAY_NS && self.rendering_ns > outcome.length_ns / 2 {
+        // Rendering delays the operations if it takes longer than the rate limit allows for them. The host cannot detect
+        // this delay, because an operation is scheduled only once it is rendered.
+        let allowed_ns = self.pushed as f64 * limiter.interval_ns;
+        let delay_ns = self.rendering_ns as f64 - allowed_ns;
+        let is_mostly_rendering = self.rendering_ns > outcome.length_ns / 2;
+        if delay_ns > MAX_RENDERING_DELAY_NS && is_mostly_rendering {
             let message = format!(
                 "{}: the load generator rendered only {:.0} objects per second, which is below `qps`; lower `qps`, or use a faster or idle machine",
                 self.name,

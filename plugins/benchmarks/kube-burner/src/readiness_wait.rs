@@ -251,18 +251,7 @@ impl WaitTarget {
     ) -> Result<(), Failure> {
         let paths = self.paths();
         let activity = format!("wait for {} to be ready", self.kind.kind);
-        let tracker = start_tracker(&mut self.kind.clone(), |kind| {
-            let names = self.namespaces.as_ref().filter(|names| names.len() == 1);
-            let scope = match names.and_then(BTreeSet::first) {
-                Some(namespace) => Scope::namespace(namespace),
-                None => watch_scope::for_kind(&kind),
-            };
-            let scope = scope.labels(&self.selector);
-            let options = TrackerOptions::new(&activity, kind, scope)
-                .milestone(Milestone::new("deleted").on_deletion());
-            (paths.iter()).fold(options, |options, path| options.capture(*path))
-        });
-        let tracker = match tracker {
+        let tracker = match self.track(&activity, &paths) {
             Ok(tracker) => tracker,
             Err(failure) if failure.code == "no-such-kind" => {
                 report_unknown_kind(job, &failure, &mut execution.problems);
@@ -270,10 +259,12 @@ impl WaitTarget {
             }
             Err(failure) => return Err(failure),
         };
+        // Objects that a controller has yet to create count as not ready.
         let expected = match self.has_controller {
             true => ExpectedObjects::start(execution, &self.kind.kind)?,
             false => ExpectedObjects::default(),
         };
+        // Finding no object is a problem, unless the run knows from its own objects that none is expected.
         let needs_objects = !self.may_be_empty
             && (expected.is_partial
                 || !selects_own_objects(execution, &self.kind.kind, &self.selector));
@@ -288,11 +279,12 @@ impl WaitTarget {
         };
         let timeout_message = loop {
             let counts = self.count(&tracker, &paths);
-            let expected = expected.count(&self.selector, |object| self.is_included(object));
-            let (ready, total) = (counts.ready, counts.total.max(expected));
+            let expected_count = expected.count(&self.selector, |object| self.is_included(object));
+            let (ready, total) = (counts.ready, counts.total.max(expected_count));
             run::progress(&activity, ready, total);
             let now_ns = run::now_ns();
-            if ready + self.tolerated >= total && (total > 0 || now_ns >= first_object_deadline) {
+            let awaits_first_object = total == 0 && now_ns < first_object_deadline;
+            if ready + self.tolerated >= total && !awaits_first_object {
                 self.report_failed_operations(&counts, job, execution);
                 if total == 0 && needs_objects {
                     let message = format!(
@@ -326,6 +318,21 @@ impl WaitTarget {
         Ok(())
     }
 
+    /// Starts a tracker that captures the fields at `paths`, and whose only milestone is the deletion of an object.
+    fn track(&self, activity: &str, paths: &[&str]) -> Result<Tracker, Failure> {
+        start_tracker(&mut self.kind.clone(), |kind| {
+            let single_namespace = self.namespaces.as_ref().filter(|names| names.len() == 1);
+            let scope = match single_namespace.and_then(BTreeSet::first) {
+                Some(namespace) => Scope::namespace(namespace),
+                None => watch_scope::for_kind(&kind),
+            };
+            let scope = scope.labels(&self.selector);
+            let options = TrackerOptions::new(activity, kind, scope)
+                .milestone(Milestone::new("deleted").on_deletion());
+            (paths.iter()).fold(options, |options, path| options.capture(*path))
+        })
+    }
+
     fn report_failed_operations(&self, counts: &Counts, job: &Job, execution: &mut Execution<'_>) {
         let (job_name, kind) = (&job.name, &self.kind.kind);
         if let Some(first) = counts.failed.first() {
@@ -338,7 +345,7 @@ impl WaitTarget {
         }
     }
 
-    /// Paths of all fields that the checks need.
+    /// Paths of all fields that the checks need. They are sorted, because [`Self::count`] finds a capture by binary search.
     fn paths(&self) -> Vec<&str> {
         let compared = self.checks.iter().filter_map(|check| match check.op {
             Op::EqualsField | Op::AtLeastField => check.value.as_ref()?.as_str(),
@@ -354,7 +361,7 @@ impl WaitTarget {
         paths
     }
 
-    /// The first milestone of the object's tracker must be its deletion.
+    /// Returns true if the object exists and counts for this wait. The first milestone of its tracker must be its deletion.
     fn is_included(&self, object: &ObjectRecord) -> bool {
         let is_deleted = object.timestamps.first().is_some_and(Timestamp::is_reached);
         let names = self.namespaces.as_ref();

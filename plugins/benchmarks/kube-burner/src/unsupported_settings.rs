@@ -125,12 +125,10 @@ impl ConfigFile {
 
     /// Returns warnings about all other differences from kube-burner's behaviour.
     pub fn compatibility_warnings(&self) -> Vec<String> {
-        let is_enabled = |key: &str| self.global.other_keys.get(key) == Some(&Value::Bool(true));
-        // kube-burner runs these hooks after its own cleanup. Here, the host cleans up after the benchmark has ended.
-        let without_gc = self
-            .jobs
-            .iter()
-            .filter(|job| !job.gc && is_enabled("gcMetrics"));
+        let has_gc_metrics = self.global.other_keys.get("gcMetrics") == Some(&Value::Bool(true));
+        // With `gcMetrics`, kube-burner runs the `afterCleanup` hooks of these jobs after its own cleanup. Here, the host
+        // cleans up after the benchmark has ended.
+        let without_gc = self.jobs.iter().filter(|job| !job.gc && has_gc_metrics);
         let hooks = without_gc
             .flat_map(|job| &job.hooks)
             .filter(|hook| hook.when == "afterCleanup")
