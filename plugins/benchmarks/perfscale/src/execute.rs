@@ -162,7 +162,7 @@ fn run_workload(
     Ok(objects)
 }
 
-/// `terminating` holds deleted namespaces that may still exist.
+/// Returns the number of created objects. `terminating` holds deleted namespaces that may still exist.
 fn run_iteration(
     plan: &Plan,
     workload: &WorkloadPlan,
@@ -195,27 +195,35 @@ fn run_iteration(
         }
     }
     // All watches must be running before any object is created.
-    let mut entries = workload
+    let mut object_sets = workload
         .objects
         .iter()
         .enumerate()
         .map(|(index, object)| ObjectSet::start(workload, object, index, iteration))
         .collect::<Result<Vec<_>, _>>()?;
     let pace = effective_pace(plan, workload);
-    let total = create_and_churn(workload, &mut entries, iteration, start_ns, pace, problems);
-    let reported = entries
+    let created = create_and_churn(
+        workload,
+        &mut object_sets,
+        iteration,
+        start_ns,
+        pace,
+        problems,
+    );
+    // The latencies are reported even if the creation has failed.
+    let reported = object_sets
         .iter()
-        .try_for_each(|entry| entry.group.report_creation());
-    let mut result = reported.and(total);
+        .try_for_each(|set| set.group.report_creation());
+    let mut result = reported.and(created);
     if settings.cleanup && result.is_ok() {
-        result = clean_up(workload, &namespaces, &entries, problems).and(result);
+        result = clean_up(workload, &namespaces, &object_sets, problems).and(result);
         if !settings.deletion_wait {
             terminating.extend(namespaces);
         }
     }
     // An interrupted run still reports its measurements so far.
-    for entry in &entries {
-        entry.group.finish();
+    for set in &object_sets {
+        set.group.finish();
     }
     result
 }
@@ -223,23 +231,22 @@ fn run_iteration(
 /// Creates the objects of an iteration, waits for them and runs churn. Returns the total number of objects.
 fn create_and_churn(
     workload: &WorkloadPlan,
-    entries: &mut [ObjectSet<'_>],
+    object_sets: &mut [ObjectSet<'_>],
     iteration: u64,
     start_ns: u64,
     pace: Option<RateLimit>,
     problems: &mut Problems,
 ) -> Result<u64, Failure> {
     let settings = &workload.workload;
-    for entry in &mut *entries {
-        let (first, count) = (entry.plan.first_replica, entry.plan.object.replicas);
-        entry.create(iteration, None, first, count, pace, problems)?;
+    for set in &mut *object_sets {
+        let (first, count) = (set.plan.first_replica, set.plan.object.replicas);
+        set.create(iteration, None, first, count, pace, problems)?;
     }
-    let mut total = entries.iter().map(|entry| entry.group.created).sum();
+    let mut total = object_sets.iter().map(|set| set.group.created).sum();
     if settings.creation_wait || settings.churn.is_some() {
         let deadline = run::now_ns().saturating_add(settings.max_wait_ns);
-        for entry in &*entries {
-            entry
-                .group
+        for set in &*object_sets {
+            set.group
                 .wait_running(deadline, settings.max_wait_ns, problems)?;
         }
     }
@@ -247,8 +254,8 @@ fn create_and_churn(
         && problems.0.is_empty()
     {
         let end_ns = start_ns.saturating_add(churn.duration_ns);
-        for entry in entries {
-            total += entry.churn(
+        for set in object_sets {
+            total += set.churn(
                 churn,
                 end_ns,
                 iteration,
@@ -283,21 +290,20 @@ fn create_namespace(manifest: &Value) -> Result<(), Failure> {
 fn clean_up(
     workload: &WorkloadPlan,
     namespaces: &[String],
-    entries: &[ObjectSet<'_>],
+    object_sets: &[ObjectSet<'_>],
     problems: &mut Problems,
 ) -> Result<(), Failure> {
     let settings = &workload.workload;
     let deadline = run::now_ns().saturating_add(settings.max_wait_ns);
-    let request_times_ns: Vec<u64> = entries
+    let request_times_ns: Vec<u64> = object_sets
         .iter()
-        .map(|entry| entry.group.delete_all())
+        .map(|set| set.group.delete_all())
         .collect::<Result<_, Failure>>()?;
     if settings.deletion_wait {
-        for (entry, requested_ns) in entries.iter().zip(request_times_ns) {
-            entry
-                .group
+        for (set, requested_ns) in object_sets.iter().zip(request_times_ns) {
+            set.group
                 .wait_deleted(deadline, settings.max_wait_ns, problems)?;
-            entry.group.report_deletion(requested_ns);
+            set.group.report_deletion(requested_ns);
         }
     }
     for namespace in namespaces {

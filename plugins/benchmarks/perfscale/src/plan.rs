@@ -124,6 +124,14 @@ fn title(names: &[String], index: usize) -> String {
     }
 }
 
+/// Identifies the object that uses a name, for the message about a duplicate.
+struct NameUse {
+    /// The key of the object's template in the configuration.
+    key: String,
+    iteration: u64,
+    replica: u64,
+}
+
 impl WorkloadPlan {
     /// The run ID, which every object has as a label.
     pub fn run_id(&self) -> &str {
@@ -156,9 +164,10 @@ impl WorkloadPlan {
         } else {
             1
         };
-        let mut seen: BTreeMap<(Kind, String, String), (String, u64, u64)> = BTreeMap::new();
+        let mut seen: BTreeMap<(Kind, String, String), NameUse> = BTreeMap::new();
         for iteration in 1..=iterations_to_check {
             for object in &self.objects {
+                // Two replicas are enough to show whether the name contains the replica number.
                 let has_multiple = self.workload.churn.is_some() || object.object.replicas > 1;
                 for manifest in object
                     .manifests(iteration)
@@ -170,23 +179,26 @@ impl WorkloadPlan {
                     };
                     let identity = (manifest.kind(), manifest.namespace.clone(), name.to_owned());
                     let key = object.object.key.clone();
-                    let origin = (key.clone(), iteration, manifest.replica);
-                    let Some((previous_key, previous_iteration, replica)) =
-                        seen.insert(identity, origin)
-                    else {
+                    let name_use = NameUse {
+                        key: key.clone(),
+                        iteration,
+                        replica: manifest.replica,
+                    };
+                    let Some(previous) = seen.insert(identity, name_use) else {
                         continue;
                     };
-                    let message = if previous_key != key {
+                    let message = if previous.key != key {
+                        let previous_key = previous.key;
                         format!(
                             "creates an object named {name:?}, but {previous_key} already uses that name; use different names"
                         )
-                    } else if previous_iteration != iteration {
+                    } else if previous.iteration != iteration {
                         format!(
                             "creates an object named {name:?} in every iteration without deleting it; add {{{{.iteration}}}} to the name, \
                              or set iterationCleanup or namespacedIterations"
                         )
                     } else {
-                        let next = manifest.replica;
+                        let (replica, next) = (previous.replica, manifest.replica);
                         format!(
                             "replicas {replica} and {next} are both named {name:?}; add {{{{.replica}}}} to the name"
                         )
@@ -225,6 +237,7 @@ impl ObjectPlan {
         {
             prefix.truncate(prefix.trim_end_matches('/').len());
         }
+        // `kind`, `readiness` and `has_labels` are placeholders until the plan has rendered its first object.
         let mut plan = Self {
             object,
             kind: Kind {
@@ -239,24 +252,7 @@ impl ObjectPlan {
             run_id: run_id.to_owned(),
         };
         if plan.namespaces == NamespaceNaming::AsWritten {
-            // perfscale-load-generator creates the namespace that the rendered template sets.
-            let sample = plan.manifest(1, plan.first_replica)?.object;
-            let template_namespace = sample
-                .pointer("/metadata/namespace")
-                .and_then(Value::as_str);
-            let object = &mut plan.object;
-            let mut source = "inputVars.namespace";
-            if let Some(template_namespace) = template_namespace
-                .filter(|name| !name.is_empty() && *name != object.namespace_prefix)
-            {
-                template_namespace.clone_into(&mut object.namespace_prefix);
-                source = match object.source {
-                    TemplateSource::Text(_) => "objectTemplate",
-                    TemplateSource::File(_) => "templateFile",
-                };
-            }
-            let key = format!("{}.{source}", object.key);
-            check_namespace(&key, &object.namespace_prefix, false)?;
+            plan.adopt_template_namespace()?;
         }
         let first = plan.manifest(1, plan.first_replica)?;
         warnings.extend(template_warnings(&first, &name, &plan.object.key));
@@ -266,6 +262,28 @@ impl ObjectPlan {
         plan.has_labels = labels.any(|(key, _)| key != WORKLOAD_LABEL);
         plan.readiness = Readiness::for_object(&first.object, plan.object.readiness.as_deref());
         Ok(plan)
+    }
+
+    /// Uses the namespace that the rendered template sets, if any, as perfscale-load-generator does. Validates the result.
+    fn adopt_template_namespace(&mut self) -> Result<(), Failure> {
+        let sample = self.manifest(1, self.first_replica)?.object;
+        let template_namespace = sample
+            .pointer("/metadata/namespace")
+            .and_then(Value::as_str);
+        let object = &mut self.object;
+        let mut source = "inputVars.namespace";
+        if let Some(template_namespace) =
+            template_namespace.filter(|name| !name.is_empty() && *name != object.namespace_prefix)
+        {
+            template_namespace.clone_into(&mut object.namespace_prefix);
+            source = match object.source {
+                TemplateSource::Text(_) => "objectTemplate",
+                TemplateSource::File(_) => "templateFile",
+            };
+        }
+        let key = format!("{}.{source}", object.key);
+        let is_prefix = false;
+        check_namespace(&key, &object.namespace_prefix, is_prefix)
     }
 
     /// The namespace of an iteration. Iterations count from 1.

@@ -130,6 +130,26 @@ impl Config {
         .collect()
     }
 
+    /// Replaces an empty `containerPrefix` or `containerTag`. An environment variable overrides the default, but not a
+    /// configured value.
+    fn fill_image_variables(&self, variables: &mut Map<String, Value>) {
+        let prefix = (&self.container_prefix, default_container_prefix());
+        let tag = (&self.container_tag, default_container_tag());
+        for (name, (configured, default), variable) in [
+            ("containerPrefix", prefix, "DOCKER_PREFIX"),
+            ("containerTag", tag, "DOCKER_TAG"),
+        ] {
+            let from_environment = self.environment.get(variable);
+            let from_environment =
+                from_environment.filter(|text| !text.is_empty() && *configured == default);
+            if let Some(value) = variables.get_mut(name)
+                && value.as_str() == Some("")
+            {
+                *value = Value::from(from_environment.unwrap_or(configured).as_str());
+            }
+        }
+    }
+
     /// Returns the rate limit shared by all workloads; `None` = unlimited.
     pub fn global_limit(&self) -> Result<Option<RateLimit>, Failure> {
         let limit = self.global_config.unwrap_or_default();
@@ -259,7 +279,7 @@ impl Workload {
                 None => Some(CLIENT_GO_DEFAULT_PACE),
             },
             wait_when_finished_ns: 0,
-            first_replica: u64::from(churn.is_none()),
+            first_replica: if churn.is_some() { 0 } else { 1 },
             churn,
             objects: vec![Object::new(config, &object, "object".to_owned())?],
             warnings,
@@ -281,28 +301,16 @@ impl Object {
         let replicas = positive_count(&format!("{key}.replicas"), object.replicas)?;
         let mut variables = object.input_vars.clone();
         variables.values_mut().for_each(yaml::numbers_to_floats);
-        let prefix = (&config.container_prefix, default_container_prefix());
-        let tag = (&config.container_tag, default_container_tag());
-        for (name, (configured, default), variable) in [
-            ("containerPrefix", prefix, "DOCKER_PREFIX"),
-            ("containerTag", tag, "DOCKER_TAG"),
-        ] {
-            let from_environment = config.environment.get(variable);
-            let from_environment =
-                from_environment.filter(|text| !text.is_empty() && *configured == default);
-            if let Some(value) = variables.get_mut(name)
-                && value.as_str() == Some("")
-            {
-                *value = Value::from(from_environment.unwrap_or(configured).as_str());
-            }
-        }
+        config.fill_image_variables(&mut variables);
         let prefix = variables.get("namespace").and_then(Value::as_str);
         let namespace_prefix = prefix.unwrap_or_default().to_owned();
+        // Only the single-workload format has its object at the top level.
         let is_single = key == "object";
         // The template of a single workload may set the namespace itself.
         if !is_single {
             let key = format!("{key}.inputVars.namespace");
-            check_namespace(&key, &namespace_prefix, true)?;
+            let is_prefix = true;
+            check_namespace(&key, &namespace_prefix, is_prefix)?;
         }
         for name in ["iteration", "replica"] {
             // A single workload has no iterations.
