@@ -1,4 +1,7 @@
 //! Detects that a server or a controller falls behind the rate of a step.
+//!
+//! A step is one load at a fixed rate. Its backlog is the number of requests that are due but have no response. The growth
+//! of the backlog is the difference between the end of the step and its midpoint.
 
 use crate::workflow_timing::WorkflowTiming;
 
@@ -142,14 +145,17 @@ pub(crate) fn is_latency_rising(values: &StepValues, backlog: Backlog) -> bool {
     else {
         return false;
     };
-    let (rise, interval) = (p90 - p10, 1.0 / backlog.rate);
-    let last_latency = drain_time + interval;
+    let rise = p90 - p10;
+    let arrival_interval = 1.0 / backlog.rate;
+    // The last request is due one interval before the end of the arrivals.
+    let last_latency = drain_time + arrival_interval;
     // About half of the rise occurs in the second half of the step. A wide but stable distribution adds no requests.
     let min_added_delay = (rise / 3.0).max(MAX_BACKLOG_RATIO * backlog.step_seconds);
-    backlog.added_delay() > min_added_delay
-        && rise > MIN_RISE_SECONDS.max(MIN_GROWTH * interval)
-        && (p50 - p10).min(p90 - p50) > rise / 3.0
-        && last_latency >= p90
+    let has_matching_backlog = backlog.added_delay() > min_added_delay;
+    let exceeds_jitter = rise > MIN_RISE_SECONDS.max(MIN_GROWTH * arrival_interval);
+    let is_evenly_spaced = (p50 - p10).min(p90 - p50) > rise / 3.0;
+    let ends_slow = last_latency >= p90;
+    has_matching_backlog && exceeds_jitter && is_evenly_spaced && ends_slow
 }
 
 /// Returns true if the additional requests in flight have waited for the server. Held watches and think times also occupy
@@ -164,6 +170,7 @@ pub(crate) fn is_queued(
     else {
         return true;
     };
+    // The standard deviation of a Poisson count is the square root of its mean.
     if is_poisson && backlog.growth() <= MIN_POISSON_SIGMAS * backlog.pending.sqrt() {
         return false;
     }
@@ -173,6 +180,7 @@ pub(crate) fn is_queued(
         // The wait for the last response also shows a queue of a rare request type.
         None => p90.max(drain_time) - p50,
     };
+    // The latency must account for more than half of the delay that the backlog's growth implies.
     added_latency > backlog.added_delay() / 2.0
 }
 

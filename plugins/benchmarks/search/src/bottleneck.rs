@@ -6,12 +6,12 @@ use operator_workload::MeanLatency;
 
 /// How long a step waits for a scrape of the server metrics.
 const SCRAPE_TIMEOUT_MS: u64 = 15_000;
-/// Requests with a lower mean latency did not fail because something timed out, so their latency is not the cause.
+/// If failed requests have a lower mean latency, they did not time out, so their latency is not the cause of the failure.
 const MIN_TIMEOUT_SECONDS: f64 = 1.0;
 /// Requests explain a failure if they account for this fraction of the added time to readiness.
 const MIN_REQUEST_SHARE: f64 = 2.0 / 3.0;
 
-/// Marks the start or the end of a step.
+/// Marks the start or the end of a step with a scrape of the server metrics.
 pub(crate) fn checkpoint() -> Result<(), Failure> {
     servers::checkpoint(SCRAPE_TIMEOUT_MS)
 }
@@ -63,20 +63,26 @@ pub(crate) fn diagnose(
     Ok(most_frequent.cloned())
 }
 
+/// Returns the host's diagnosis of the requests if their latency explains the failure. Otherwise, replaces its cause and its
+/// explanation.
 fn diagnose_attempt(attempt: &Evidence, baseline: Option<&Evidence>) -> Result<Diagnosis, Failure> {
     let mut diagnosis = run::diagnose(&attempt.part, baseline.map(|baseline| &*baseline.part))?;
-    let in_requests: f64 = diagnosis
+    let added_request_seconds: f64 = diagnosis
         .components
         .iter()
         .map(|time| time.added_seconds)
         .sum();
     let slowest = largest_increase(attempt, baseline);
     let reason = match (attempt.symptom, slowest) {
-        (Symptom::FailedRequests, _) if baseline.is_none() && in_requests < MIN_TIMEOUT_SECONDS => {
+        (Symptom::FailedRequests, _)
+            if baseline.is_none() && added_request_seconds < MIN_TIMEOUT_SECONDS =>
+        {
             "unknown: requests failed, but not because of their latency; see the errors".to_owned()
         }
         (Symptom::SlowRequests | Symptom::FailedRequests, _) => return Ok(diagnosis),
-        (Symptom::Other, Some((_, added))) if in_requests >= added * MIN_REQUEST_SHARE => {
+        (Symptom::Other, Some((_, added)))
+            if added_request_seconds >= added * MIN_REQUEST_SHARE =>
+        {
             return Ok(diagnosis);
         }
         (Symptom::Other, Some((latency, added))) => {
@@ -103,11 +109,12 @@ fn largest_increase<'a>(
     attempt: &'a Evidence,
     baseline: Option<&Evidence>,
 ) -> Option<(&'a MeanLatency, f64)> {
-    let steps = attempt
+    // A segment is a latency that no other latency divides further.
+    let segments = attempt
         .object_latencies
         .iter()
         .filter(|latency| latency.is_segment);
-    let increases = steps.map(|latency| {
+    let increases = segments.map(|latency| {
         let mut earlier = baseline
             .iter()
             .flat_map(|baseline| &baseline.object_latencies);
@@ -120,7 +127,7 @@ fn largest_increase<'a>(
     });
     increases
         .filter(|(_, added)| *added > 0.0)
-        .max_by(|a, b| a.1.total_cmp(&b.1))
+        .max_by(|(_, a), (_, b)| a.total_cmp(b))
 }
 
 fn describe_increase(latency: &MeanLatency, added: f64) -> String {

@@ -1,4 +1,7 @@
 //! A search step that takes objects through their lifecycle at a fixed rate: those of an operator file, or copies of a pod.
+//!
+//! A step is extended, by doubling its number of objects, while its backlog rises or if its rate has failed before. It fails if
+//! objects do not finish, if the creates are too slow, if a threshold fails, or if a backlog grows.
 
 use std::cell::{Cell, RefCell};
 
@@ -26,8 +29,12 @@ pub(crate) struct ObjectSteps {
     creation_rate: CreationRate,
     /// The longest mean time to readiness of the last step that passed.
     ready_seconds: Cell<f64>,
-    /// The rate and the number of objects of each step that failed.
-    failed_steps: RefCell<Vec<(f64, u64)>>,
+    failed_steps: RefCell<Vec<FailedStep>>,
+}
+
+struct FailedStep {
+    rate: f64,
+    object_count: u64,
 }
 
 impl ObjectSteps {
@@ -77,6 +84,7 @@ impl ObjectSteps {
         let remaining_seconds = self.deadline_ns.map_or(f64::INFINITY, |ns| {
             ns.saturating_sub(run::now_ns()) as f64 / 1e9
         });
+        // Allow as many doublings as the limits on the objects and on the time permit.
         while 2 * step.max_count <= self.max_objects.min(MAX_EXTENSION * base_count)
             && self.workload.step_seconds(&Step {
                 count: 2 * step.max_count,
@@ -88,8 +96,10 @@ impl ObjectSteps {
         let failed_steps = self.failed_steps.borrow();
         let earlier = failed_steps
             .iter()
-            .rfind(|(failed_rate, _)| failed_rate.total_cmp(&rate).is_eq());
-        step.count = earlier.map_or(base_count, |(_, count)| step.max_count.min(2 * count));
+            .rfind(|failed| failed.rate.total_cmp(&rate).is_eq());
+        step.count = earlier.map_or(base_count, |failed| {
+            step.max_count.min(2 * failed.object_count)
+        });
         step
     }
 
@@ -130,6 +140,7 @@ impl ObjectSteps {
         failures.extend(slow_creates.clone());
         failures.extend(measurement.unobserved.iter().cloned());
         failures.extend(evaluation.failures.iter().cloned());
+        // A growing backlog is a reason only if nothing else has failed.
         if failures.is_empty() {
             failures.clone_from(&measurement.growing_backlogs);
         }
@@ -142,9 +153,10 @@ impl ObjectSteps {
                     .fold(0.0, f64::max),
             );
         } else {
-            self.failed_steps
-                .borrow_mut()
-                .push((rate, step.count.max(*planned)));
+            self.failed_steps.borrow_mut().push(FailedStep {
+                rate,
+                object_count: step.count.max(*planned),
+            });
         }
         let is_on_requests = |threshold: &String| {
             !thresholds::is_on_components(threshold) && !is_on_objects(threshold, &measurement)
@@ -154,19 +166,21 @@ impl ObjectSteps {
                 && !evaluation.failed_thresholds.is_empty()
                 && evaluation.failed_thresholds.iter().all(is_on_requests);
         let has_inconclusive_thresholds = evaluation.is_inconclusive();
-        let is_on_latency = !evaluation.is_component_failure();
-        let longer = Step {
+        let latencies_may_explain =
+            is_complete && !is_aborted && !evaluation.is_component_failure();
+        let started_extended = step.count > step.base_count;
+        // A stall also extends a step, but its backlog shrinks again.
+        let extended_by_overload = *planned > step.count
+            && slow_creates.is_none()
+            && !measurement.growing_backlogs.is_empty();
+        let actual_step = Step {
             count: *planned,
             ..step
         };
         Ok(StepResult {
             is_incomplete: !is_complete && !has_failed_creates,
-            // A stall also extends a step, but its backlog shrinks again.
-            is_long: step.count > step.base_count
-                || *planned > step.count
-                    && slow_creates.is_none()
-                    && !measurement.growing_backlogs.is_empty(),
-            added_seconds: (self.workload.step_seconds(&longer)
+            is_long: started_extended || extended_by_overload,
+            added_seconds: (self.workload.step_seconds(&actual_step)
                 - self.workload.step_seconds(&step))
             .max(0.0),
             failures,
@@ -179,7 +193,7 @@ impl ObjectSteps {
                     (false, false) => Symptom::Other,
                 },
                 has_inconclusive_thresholds,
-                object_latencies: if is_complete && !is_aborted && is_on_latency {
+                object_latencies: if latencies_may_explain {
                     measurement.means
                 } else {
                     Vec::new()

@@ -2,10 +2,14 @@
 //!
 //! A rate counts as failing while more of its tries have failed than passed. Its *margin* is the difference.
 //!
-//! Every machine stalls occasionally, which looks like overload. So a failing rate is retried immediately. Before it
-//! counts as the upper bound, it is retried between two passing tries of the highest passing rate, which show that the
-//! machine was not stalled. A step with missing objects may have waited for minutes, so it is retried only as the upper
-//! bound, and with a smaller margin. A step of objects can be longer than usual instead, and one such failure is final.
+//! Every machine stalls occasionally, which looks like overload, so failures are retried:
+//!
+//! 1. A failing rate is retried immediately, until it has `MARGIN_TO_BISECT`.
+//! 2. Once the bounds are close, the lowest failing rate is retried until it has `MARGIN_TO_CONFIRM`. The highest passing
+//!    rate must pass again before and after each of these tries, which shows that the machine was not stalled.
+//!
+//! Two outcomes are exceptions. An `Incomplete` step may have waited for minutes, so it skips rule 1, and needs only
+//! `MARGIN_TO_BISECT` in rule 2. A `Confirmed` step was longer than usual, and is not retried.
 
 /// The lowest rate to try. A threshold that fails at 1 req/s does not depend on the rate.
 const MIN_RATE: f64 = 1.0;
@@ -170,9 +174,10 @@ impl RateSearch {
         if let Some(tally) = self.tallies.get_mut(index) {
             tally.add(outcome);
         }
-        self.is_rechecked = outcome == StepOutcome::Passed
-            && self.highest_passed() == previous_highest
-            && (self.is_rechecked || previous_highest == Some(rate));
+        let keeps_lower_bound =
+            outcome == StepOutcome::Passed && self.highest_passed() == previous_highest;
+        let repeats_lower_bound = previous_highest == Some(rate);
+        self.is_rechecked = keeps_lower_bound && (self.is_rechecked || repeats_lower_bound);
     }
 
     /// Returns the next rate to try, or `None` if the search has converged or cannot find a result.
@@ -190,11 +195,15 @@ impl RateSearch {
         if let Some(rate) = self.untried_rate() {
             return Some(rate);
         }
-        let lower = self.lower_bound().filter(|_| !upper.is_confirmed())?;
+        // The bounds cannot be narrowed further, so only their confirmation remains.
+        if upper.is_confirmed() {
+            return None;
+        }
+        let lower = self.lower_bound()?;
         if !self.is_rechecked {
             return Some(lower.rate);
         }
-        // Mixed results at the bounds show only that the capacity is near.
+        // Mixed results at the bounds show only that the capacity is near. At any other rate, they are noise.
         let is_noisy = self.tallies.iter().any(|tally| {
             tally.passes.min(tally.failures) > 0 && !(lower.rate..=upper.rate).contains(&tally.rate)
         });

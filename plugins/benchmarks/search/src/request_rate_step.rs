@@ -86,7 +86,8 @@ impl RequestWorkload {
 
     /// Rejects a profile with which a step at this rate could not start.
     pub(crate) fn validate(&self, rate: f64) -> Result<(), Failure> {
-        let profile = self.template.render(self.timing.plan(rate), true);
+        let is_first_step = true;
+        let profile = self.template.render(self.timing.plan(rate), is_first_step);
         profile
             .validate("search")
             .map_err(|failure| match &*failure.code {
@@ -99,7 +100,8 @@ impl RequestWorkload {
     /// objects of all the others.
     pub(crate) fn declare_highest_step(&self, rate: f64) {
         let step = self.timing.plan(rate);
-        let mut profile = self.template.render(step, false);
+        let is_first_step = false;
+        let mut profile = self.template.render(step, is_first_step);
         if let Some(requests) = self.timing.max_requests_of_slower_step(step) {
             profile.set_total(requests);
         }
@@ -170,7 +172,8 @@ impl RequestWorkload {
             arrivals: Arrivals::Uniform,
             ..step
         };
-        let mut profile = self.template.render(step, false);
+        let is_first_step = false;
+        let mut profile = self.template.render(step, is_first_step);
         profile.set_uniform_arrivals();
         run::monitor(&name, &self.thresholds)?;
         let mut result = self.run_load(&name, step, &profile)?;
@@ -237,6 +240,7 @@ impl RequestWorkload {
         let was_slow_to_start = run::now_ns() - start_ns > MAX_START_NS;
         // The load is already running, so the components must not wait for a scrape of the API servers.
         let period = Period::start(name, &self.thresholds)?;
+        // Move the start of the step's server metrics past the idle time.
         if was_slow_to_start {
             checkpoint()?;
         }
@@ -245,7 +249,7 @@ impl RequestWorkload {
         checkpoint()?;
         let evaluation = period.evaluate(&StepValues::EXPRESSIONS)?;
         let failed = &evaluation.failed_thresholds;
-        // Every other cause of an early end has a reason.
+        // Only a threshold with options, such as an abort, can end a load. Every other cause of an early end has a reason.
         let was_aborted = outcome.reason.is_empty() && failed.iter().any(|text| has_options(text));
         if !outcome.is_completed() && !was_aborted {
             let message = format!(

@@ -1,4 +1,7 @@
 //! A search step that scales the number of nodes, watchers or objects instead of the rate.
+//!
+//! If the search has a load, each step scales first, and the thresholds apply to the load at that size. Without a load, they
+//! apply to the scaling itself.
 
 use std::cell::{Cell, RefCell};
 
@@ -59,8 +62,13 @@ pub(crate) struct GrowthWorkload<'c> {
     objects: RefCell<Vec<String>>,
     /// The total number of objects created so far.
     created: Cell<u64>,
-    /// The existing node pools with their node counts.
-    pools: RefCell<Vec<(String, u64)>>,
+    /// The existing node pools, oldest first.
+    pools: RefCell<Vec<NodePool>>,
+}
+
+struct NodePool {
+    name: String,
+    node_count: u64,
 }
 
 impl<'c> GrowthWorkload<'c> {
@@ -181,14 +189,7 @@ impl<'c> GrowthWorkload<'c> {
             Grow::Nodes {} => self.scale_nodes(size)?,
             Grow::Watchers(config) => match &self.load {
                 Some(load) => {
-                    let phase =
-                        start_watches(config, size, MAX_WATCH_SECONDS, &format!("beside {name}"))?;
-                    let step = load.run_step(load.profile_rate(), name);
-                    let seconds = load.step_seconds(load.profile_rate());
-                    let mut watch_errors = watch_failures(&phase.stop()?, seconds);
-                    let mut step = step?;
-                    step.failures.append(&mut watch_errors);
-                    return Ok(step);
+                    return run_load_with_watchers(load, config, size, name);
                 }
                 None => {
                     let seconds = self.min_step_seconds;
@@ -250,12 +251,17 @@ impl<'c> GrowthWorkload<'c> {
     /// Adds or deletes pools until there are `size` nodes, and waits for new nodes to be ready. Returns the failures.
     fn scale_nodes(&self, size: u64) -> Result<Vec<String>, Failure> {
         let mut pools = self.pools.borrow_mut();
-        let count = |pools: &[(String, u64)]| pools.iter().map(|(_, nodes)| nodes).sum::<u64>();
+        let count = |pools: &[NodePool]| pools.iter().map(|pool| pool.node_count).sum::<u64>();
         // Without a load, the creation of nodes is the measured work, so a repeated step must add some again.
-        while count(&pools) > size - u64::from(self.load.is_none() && size > 0)
-            && let Some((name, _)) = pools.pop()
+        let max_retained = if self.load.is_none() {
+            size.saturating_sub(1)
+        } else {
+            size
+        };
+        while count(&pools) > max_retained
+            && let Some(pool) = pools.pop()
         {
-            nodes::delete_pool(&name)?;
+            nodes::delete_pool(&pool.name)?;
         }
         let existing = count(&pools);
         if existing == size {
@@ -264,7 +270,10 @@ impl<'c> GrowthWorkload<'c> {
         let name = format!("search-{existing}-{size}");
         match add_pool(&name, size - existing) {
             Ok(()) => {
-                pools.push((name, size - existing));
+                pools.push(NodePool {
+                    name,
+                    node_count: size - existing,
+                });
                 Ok(Vec::new())
             }
             Err(failure) if failure.code == "timeout" => {
@@ -293,6 +302,7 @@ impl<'c> GrowthWorkload<'c> {
             ..Scope::everywhere().labels(format!("{LABEL}={}", self.name))
         };
         let untimed = size.saturating_sub(TIMED_OBJECTS);
+        // Delete enough objects that even a smaller or repeated step has objects to time.
         let existing = self.shrink(untimed, &kind, &scope)?;
         let reached = Milestone::new("reached");
         let reached = match condition {
@@ -311,6 +321,7 @@ impl<'c> GrowthWorkload<'c> {
         )?;
         let wait_ms = self.max_wait_ms();
         let mut failure = None;
+        // Create the untimed objects first, and then the timed objects.
         for (count, phase, wait) in [
             (
                 untimed,
@@ -332,7 +343,9 @@ impl<'c> GrowthWorkload<'c> {
         {
             // A controller may still be working on the new objects, and a kubelet refreshes its values slowly.
             let remaining_ms = end_ns.saturating_sub(run::now_ns()) / 1_000_000;
-            Wait::AtMost(remaining_ms).for_objects(&tracker, size as u64 + 1, condition)?;
+            // This count is never reached, so the wait is a sleep that an aborting threshold can end.
+            let unreachable_count = size as u64 + 1;
+            Wait::AtMost(remaining_ms).for_objects(&tracker, unreachable_count, condition)?;
         }
         report_latencies(&tracker, untimed, name);
         tracker.stop();
@@ -361,7 +374,7 @@ impl<'c> GrowthWorkload<'c> {
             .then(|| format!("{absent} of the new objects could not be created: {first_error}")))
     }
 
-    /// Returns how long the timed objects have to reach their condition.
+    /// Returns how long the timed objects have to reach their condition: without a load, twice the time that the thresholds allow.
     fn max_wait_ms(&self) -> u64 {
         let thresholds = self.thresholds.iter();
         let on_condition =
@@ -419,6 +432,22 @@ impl<'c> GrowthWorkload<'c> {
         }
         object
     }
+}
+
+/// Runs the load of a step while `size` watchers are open. Failed watches fail the step too.
+fn run_load_with_watchers(
+    load: &RequestWorkload,
+    config: &Value,
+    size: u64,
+    name: &str,
+) -> Result<StepResult, Failure> {
+    let phase = start_watches(config, size, MAX_WATCH_SECONDS, &format!("beside {name}"))?;
+    let step = load.run_step(load.profile_rate(), name);
+    let seconds = load.step_seconds(load.profile_rate());
+    let mut watch_errors = watch_failures(&phase.stop()?, seconds);
+    let mut step = step?;
+    step.failures.append(&mut watch_errors);
+    Ok(step)
 }
 
 fn is_scraped(threshold: &str) -> bool {

@@ -20,6 +20,9 @@ const UNSTABLE: EarlyStop = EarlyStop::Exhausted(
     "results are unstable: the same rate both passes and fails; stop other workloads on the server's machine",
 );
 
+/// The rate of a step, and its result.
+type Attempt = (f64, StepResult);
+
 /// Keeps the search within the user's time limit.
 struct TimeBudget {
     /// `None` means no time limit.
@@ -59,7 +62,8 @@ impl TimeBudget {
 }
 
 /// Searches for the highest rate at which `run_step` passes. `step_seconds` returns the duration of a step at a given
-/// rate, and `short_step_warning` explains why a pass at that rate is unreliable. `connections` is that of a search with a load.
+/// rate, and `short_step_warning` explains why a pass at that rate is unreliable.
+/// `connections` is `None` if the search sends no load.
 pub(crate) fn search(
     config: &Config,
     dimension: Dimension,
@@ -73,7 +77,7 @@ pub(crate) fn search(
     if config.grow.is_some() {
         rate_search = rate_search.integers_only();
     }
-    let mut steps: Vec<(f64, StepResult)> = Vec::new();
+    let mut steps: Vec<Attempt> = Vec::new();
     let mut budget = TimeBudget::new(config.timeout_seconds);
     let mut early_stop = None;
     while let Some(rate) = rate_search.next() {
@@ -83,15 +87,7 @@ pub(crate) fn search(
             early_stop = Some(TIMED_OUT);
             break;
         }
-        let attempt_suffix = match steps
-            .iter()
-            .filter(|(step_rate, _)| step_rate.total_cmp(&rate).is_eq())
-            .count()
-        {
-            0 => String::new(),
-            1 => " again".to_owned(),
-            attempts => format!(", try {}", attempts + 1),
-        };
+        let attempt_suffix = attempt_suffix(&steps, rate);
         let name = match dimension.step_suffix {
             "" => format!("{rate} {unit}{attempt_suffix}"),
             suffix => format!("{rate}{suffix}{attempt_suffix}"),
@@ -113,12 +109,7 @@ pub(crate) fn search(
             }
             Err(failure) => return Err(failure),
         };
-        let outcome = match &result {
-            passed if passed.failures.is_empty() => StepOutcome::Passed,
-            failed if failed.is_long && !failed.is_inconclusive() => StepOutcome::Confirmed,
-            failed if failed.is_incomplete => StepOutcome::Incomplete,
-            _ => StepOutcome::Failed,
-        };
+        let outcome = step_outcome(&result);
         rate_search.record(rate, outcome);
         report_step(&name, rate, dimension.unit, &result);
         steps.push((rate, result));
@@ -133,6 +124,48 @@ pub(crate) fn search(
     if rate_search.is_unstable() {
         early_stop = Some(UNSTABLE);
     }
+    report_result(
+        &rate_search,
+        &steps,
+        early_stop,
+        dimension,
+        connections,
+        short_step_warning,
+    )
+}
+
+/// Distinguishes the names of repeated steps at one rate.
+fn attempt_suffix(steps: &[Attempt], rate: f64) -> String {
+    match steps
+        .iter()
+        .filter(|(step_rate, _)| step_rate.total_cmp(&rate).is_eq())
+        .count()
+    {
+        0 => String::new(),
+        1 => " again".to_owned(),
+        attempts => format!(", try {}", attempts + 1),
+    }
+}
+
+fn step_outcome(result: &StepResult) -> StepOutcome {
+    match result {
+        passed if passed.failures.is_empty() => StepOutcome::Passed,
+        failed if failed.is_long && !failed.is_inconclusive() => StepOutcome::Confirmed,
+        failed if failed.is_incomplete => StepOutcome::Incomplete,
+        _ => StepOutcome::Failed,
+    }
+}
+
+/// Reports the bounds of a finished search, the diagnosis of its lowest failing step, and its caveats.
+fn report_result(
+    rate_search: &RateSearch,
+    steps: &[Attempt],
+    early_stop: Option<EarlyStop>,
+    dimension: Dimension,
+    connections: Option<&ConnectionCheck>,
+    short_step_warning: impl Fn(f64) -> Option<String>,
+) -> Result<Verdict, Failure> {
+    // A search that has run out of time or steps still has a result if its bounds are close enough.
     let established = match early_stop {
         Some(EarlyStop::Exhausted(_)) => rate_search.established_range(),
         None | Some(EarlyStop::StepError(_)) => None,
@@ -142,7 +175,7 @@ pub(crate) fn search(
         None => (rate_search.highest_passed(), rate_search.lowest_failed()),
     };
     let attempts = |rate: Option<f64>, passed: bool| {
-        let is_match = move |(step_rate, step): &&(f64, StepResult)| {
+        let is_match = move |(step_rate, step): &&Attempt| {
             Some(*step_rate) == rate && step.failures.is_empty() == passed
         };
         steps.iter().filter(is_match)
@@ -158,8 +191,9 @@ pub(crate) fn search(
         .map(|(_, step)| &step.evidence)
         .collect();
     let baseline = highest_passed.as_ref().map(|(_, step)| &step.evidence);
-    let (index, diagnosis) = bottleneck::diagnose(&evidence, baseline)?.unzip();
-    let lowest_failed = index
+    let (diagnosed_index, diagnosis) = bottleneck::diagnose(&evidence, baseline)?.unzip();
+    // The diagnosed attempt represents the upper bound. Without a diagnosis, the last attempt does.
+    let lowest_failed = diagnosed_index
         .map_or(failed_steps.last(), |index| failed_steps.get(index))
         .copied()
         .cloned();

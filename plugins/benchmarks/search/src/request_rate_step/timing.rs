@@ -76,6 +76,7 @@ impl StepTiming {
             }),
             is_poisson,
             max_repeated_seconds: config.timeout_seconds.map_or(u64::MAX, |seconds| {
+                // A repeated step has two loads, each with a warm-up.
                 (seconds / MIN_REPEATED_STEPS / 2).saturating_sub(WARM_UP_SECONDS)
             }),
         }
@@ -131,6 +132,8 @@ impl StepTiming {
 
     /// Returns an upper bound on the requests of any slower step, if that exceeds the requests of `step`. A slower step is
     /// extended by whole seconds to reach its target, so it can overshoot by the requests of one second.
+    ///
+    /// For example, with a target of 1,000 requests, a step at 200/s sends 1,000 in 5 s, but a step at 199/s sends 1,194 in 6 s.
     pub(super) fn max_requests_of_slower_step(&self, step: StepPlan) -> Option<f64> {
         let (target, seconds) = (self.target_requests(), step.seconds as f64);
         let max_slower_rate = (target / seconds).min(step.rate);
@@ -187,6 +190,9 @@ impl StepTiming {
 }
 
 /// Returns the number of requests that a step needs so that no threshold is decided by noise.
+///
+/// For example, a p99 needs 10 / 0.01 = 1,000 requests, and an error ratio of 0.1% needs 2 / 0.001 = 2,000. A threshold
+/// without a percentile counts as a p99.
 pub(super) fn min_requests(thresholds: &[String]) -> f64 {
     let on_requests = thresholds.iter().filter(|text| !is_on_components(text));
     let needed = on_requests.map(|threshold| {
