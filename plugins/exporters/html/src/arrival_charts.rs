@@ -1,4 +1,7 @@
 //! Plots the latencies of a benchmark's objects by their arrival, and by the rate at which they arrived.
+//!
+//! An object arrives when the run requests it, or else when it reaches its first milestone. A period has the percentiles
+//! of the objects that arrived in it.
 
 use std::collections::BTreeSet;
 
@@ -19,6 +22,7 @@ use crate::{
 
 /// Shorter gaps between periods are rounding errors.
 const MIN_GAP_SECONDS: f64 = 0.01;
+/// A chart with more lines omits the latencies whose peak is below [`MIN_SHOWN_RATIO`] of the slowest.
 const MAX_UNFILTERED_LINES: usize = 4;
 const MIN_SHOWN_RATIO: f64 = 0.02;
 
@@ -34,6 +38,7 @@ struct Latency {
 
 type Statistic = fn(&ArrivalPeriod) -> Option<f64>;
 
+/// Returns the latencies to plot, the slowest first. Their names have only the labels that distinguish them.
 fn latencies(report: &Report) -> Vec<Latency> {
     let stored = LatencyByArrival::from_report(report);
     // The slowest come first.
@@ -59,6 +64,7 @@ fn latencies(report: &Report) -> Vec<Latency> {
                 || latency.periods.iter().any(|period| period.missing > 0)
         });
     }
+    // The label `part` names the step of a search. Without it, all steps form one line.
     for latency in &mut all {
         latency.labels.remove("part");
     }
@@ -140,6 +146,7 @@ pub(crate) fn over_time(report: &Report, axis: &XAxis) -> Chart {
         |latency, statistic| {
             let mut points = Vec::new();
             for period in &latency.periods {
+                // NaN interrupts the line between two steps.
                 if latency.step_starts.contains(&period.start) {
                     points.push((elapsed(period.start), f64::NAN));
                 }
@@ -159,6 +166,13 @@ pub(crate) fn over_time(report: &Report, axis: &XAxis) -> Chart {
         "Each point covers the objects that arrived in its period, whenever they finished."
             .to_owned(),
     );
+
+    mark_missing_objects(&mut chart, &latencies, elapsed);
+    chart
+}
+
+/// Adds a band for each run of periods that have objects without a latency.
+fn mark_missing_objects(chart: &mut Chart, latencies: &[Latency], elapsed: impl Fn(f64) -> f64) {
     let mut incomplete = Vec::from_iter(
         latencies
             .iter()
@@ -182,7 +196,6 @@ pub(crate) fn over_time(report: &Report, axis: &XAxis) -> Chart {
             }),
         }
     }
-    chart
 }
 
 /// Returns `None` unless the planned rate varies.
@@ -225,7 +238,8 @@ pub(crate) fn by_offered_rate(report: &Report) -> Option<Chart> {
     Some(chart)
 }
 
-/// After the peak, a latency shows the backlog of the higher rates.
+/// Returns the worst latency at each planned rate. Periods after the peak are omitted, because their latency shows the
+/// backlog of the higher rates.
 fn rising_rates(plan: &TimeSeries, periods: &[ArrivalPeriod], statistic: Statistic) -> Vec<Point> {
     /// Periods share a point if their rates differ by less than the peak rate divided by this number.
     const RATE_BINS: f64 = 50.0;

@@ -1,6 +1,7 @@
 //! Plots each column of an experiment: as lines against a numeric factor, or else as a bar for each variant.
 //!
 //! The x axis is the numeric factor with the most values.
+//! A factor is a name that the experiment varies, a level is one of its values, and a variant is one combination of levels.
 
 use maud::{Html, html};
 use run_result::{
@@ -23,7 +24,8 @@ const MAX_REACH: f64 = 2.0;
 pub(crate) fn render(formatted: &FormattedTable<'_>) -> Html {
     let table = formatted.table;
     let axes = Axes::from_table(table);
-    let is_nonzero = |text: &FormattedCell<'_>| text.cell.estimate.unwrap_or(0.0) != 0.0;
+    let is_nonzero =
+        |formatted_cell: &FormattedCell<'_>| formatted_cell.cell.estimate.unwrap_or(0.0) != 0.0;
     let columns = (table.columns.iter().zip(&formatted.columns))
         .map(|(column, cells)| (column, cells.get(..MAX_ROWS).unwrap_or(cells)))
         .filter(|(_, cells)| cells.iter().any(is_nonzero));
@@ -46,13 +48,16 @@ pub(crate) fn change_status(cell: &FormattedCell<'_>) -> Status {
 }
 
 fn bars(table: &Table, column: &Column, cells: &[FormattedCell<'_>]) -> IntervalPlot {
-    let estimates = cells.iter().map(|text| Estimate {
-        name: table.variant_name(text.row),
-        value: text.cell.estimate,
-        interval: text.cell.interval.map(|ends| (ends.low, ends.high)),
-        status: change_status(text),
-        text: text.value(),
-        details: format!("{}\n{}", text.value(), text.change),
+    let estimates = cells.iter().map(|formatted_cell| Estimate {
+        name: table.variant_name(formatted_cell.row),
+        value: formatted_cell.cell.estimate,
+        interval: formatted_cell
+            .cell
+            .interval
+            .map(|ends| (ends.low, ends.high)),
+        status: change_status(formatted_cell),
+        text: formatted_cell.value(),
+        details: format!("{}\n{}", formatted_cell.value(), formatted_cell.change),
     });
     IntervalPlot {
         title: column.title.clone(),
@@ -69,7 +74,9 @@ struct Axes<'a> {
     table: &'a Table,
     /// The numeric factor with the most levels.
     x: usize,
+    /// The value and the label of each level of `x`, ascending.
     levels: Vec<(f64, String)>,
+    /// Each combination of these factors gets its own line.
     lines: Vec<usize>,
     /// Each combination of these factors gets its own chart, because there are too few colours for more lines.
     facets: Vec<usize>,
@@ -85,7 +92,7 @@ impl<'a> Axes<'a> {
         let mut levels: Vec<_> = values.into_iter().zip(factor.levels.clone()).collect();
         levels.sort_by(|a, b| a.0.total_cmp(&b.0));
         let mut others: Vec<_> = factors().filter(|(index, _)| *index != x).collect();
-        // A variant and its baseline belong in the same chart.
+        // A variant and its baseline belong in the same chart, so the baseline's factor comes first.
         let baseline = table.baseline.as_ref().map(|baseline| &baseline.factor);
         others.sort_by_key(|(_, factor)| Some(&factor.name) != baseline);
         let (mut lines, mut facets, mut line_count) = (Vec::new(), Vec::new(), 1);
@@ -106,7 +113,7 @@ impl<'a> Axes<'a> {
         })
     }
 
-    /// Returns `None` if there are no factors.
+    /// Names a row's levels of the given factors, such as `rate=100, conns=2`. Returns `None` if `factors` is empty.
     fn name(&self, row: &Row, factors: &[usize]) -> Option<String> {
         (self.table.factors.iter().zip(&row.levels).enumerate())
             .filter(|(index, _)| factors.contains(index))
@@ -120,10 +127,14 @@ impl<'a> Axes<'a> {
             levels: self.levels.clone(),
         };
         let mut charts = Vec::new();
-        for (facet, members) in group_by(cells, |text| Some(self.name(text.row, &self.facets))) {
+        for (facet, members) in group_by(cells, |formatted_cell| {
+            Some(self.name(formatted_cell.row, &self.facets))
+        }) {
             let suffix = facet.map(|facet| format!(" ({facet})")).unwrap_or_default();
             let title = column.title.clone() + &suffix;
-            let lines = group_by(members, |text| Some(self.name(text.row, &self.lines)));
+            let lines = group_by(members, |formatted_cell| {
+                Some(self.name(formatted_cell.row, &self.lines))
+            });
             for lines in lines.chunks(MAX_LINES) {
                 let mut chart = Chart::new(&title, axis.clone(), &column.unit, Vec::new());
                 chart.y_extent = cells.iter().filter_map(extent).flatten().collect();
@@ -141,14 +152,20 @@ impl<'a> Axes<'a> {
         let mut line = Line::new(name, chart.lines.len(), Vec::new());
         for (x, level) in &self.levels {
             let is_at_level = |row: &Row| row.levels.get(self.x) == Some(level);
-            for text in cells.iter().filter(|text| is_at_level(text.row)) {
-                let point = (*x, text.cell.estimate.unwrap_or(f64::NAN));
+            for formatted_cell in cells
+                .iter()
+                .filter(|formatted_cell| is_at_level(formatted_cell.row))
+            {
+                let point = (*x, formatted_cell.cell.estimate.unwrap_or(f64::NAN));
                 line.points.push(point);
-                line.headings.extend(self.name(text.row, &[self.x]));
-                if let Some(ends) = text.cell.interval {
+                line.headings
+                    .extend(self.name(formatted_cell.row, &[self.x]));
+                if let Some(ends) = formatted_cell.cell.interval {
                     line.error_bars.push([(*x, ends.low), (*x, ends.high)]);
                 }
-                if point.1.is_finite() && (text.cell.bound.is_some() || !text.markers.is_empty()) {
+                if point.1.is_finite()
+                    && (formatted_cell.cell.bound.is_some() || !formatted_cell.markers.is_empty())
+                {
                     chart.results.push((point, Status::Warning));
                 }
             }
@@ -158,9 +175,9 @@ impl<'a> Axes<'a> {
 }
 
 /// Returns the range of the y axis that a cell needs.
-fn extent(text: &FormattedCell<'_>) -> Option<[f64; 2]> {
-    let estimate = text.cell.estimate?;
-    Some(text.cell.interval.map_or([estimate; 2], |ends| {
+fn extent(formatted_cell: &FormattedCell<'_>) -> Option<[f64; 2]> {
+    let estimate = formatted_cell.cell.estimate?;
+    Some(formatted_cell.cell.interval.map_or([estimate; 2], |ends| {
         let (min, max) = (estimate / MAX_REACH, estimate * MAX_REACH);
         [ends.low.max(min), ends.high.min(max)]
     }))

@@ -12,7 +12,8 @@ use crate::{
     units::{MISSING, format_count, format_duration, format_nanos, format_value},
 };
 
-/// A quiet load has one phase for each period, whose name is that of the load with one of these suffixes.
+/// A baseline load, on which the impact is measured, has one phase for each period of the incident. The name of the phase
+/// is that of the load with one of these suffixes.
 const PERIOD_SUFFIXES: [&str; 3] = [" before", " during", " after"];
 
 pub(crate) fn is_incident(report: &Report) -> bool {
@@ -35,7 +36,7 @@ pub(crate) fn load_name(phase: &str) -> &str {
     name.unwrap_or(phase)
 }
 
-/// Describes the worst affected quiet load. Returns `None` if the report is not that of a finished incident.
+/// Describes the worst affected baseline load. Returns `None` if the report is not that of a finished incident.
 pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
     let worst = LoadImpact::from_report(report).max_by(|a, b| {
         let by_degradation = a.is_degraded.cmp(&b.is_degraded);

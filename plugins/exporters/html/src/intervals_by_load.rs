@@ -1,4 +1,7 @@
 //! Groups the intervals of a run into loads, each of which is one line in a chart.
+//!
+//! An interval has the measurements of about one second of a phase. A bulk operation is a phase in which a benchmark creates,
+//! changes or deletes many objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,14 +43,16 @@ pub(crate) fn from_report(report: &Report) -> Vec<Load<'_>> {
 
 /// Returns the intervals of the bulk operations and those of the loads, each sorted by time.
 pub(crate) fn split_bulks(report: &Report) -> (Vec<&Interval>, Vec<&Interval>) {
-    let names = |is_bulk| {
+    let phase_names = |is_bulk| {
         let phases = report
             .phases
             .iter()
             .filter(|phase| phase.is_bulk() == is_bulk);
         BTreeSet::from_iter(phases.map(|phase| &phase.name))
     };
-    let bulks = &names(true) - &names(false);
+    // An interval has only the name of its phase. A name that both kinds of phase have counts as a load.
+    let (bulk_names, load_names) = (phase_names(true), phase_names(false));
+    let bulks = &bulk_names - &load_names;
     let mut intervals = Vec::from_iter(&report.intervals);
     intervals.sort_by_key(|interval| interval.start_unix_us);
     intervals
@@ -81,6 +86,7 @@ fn sum_bulks(report: &Report) -> Option<Load<'_>> {
             let start = origin + f64::from(index) * period;
             let overlap = span.end.min(start + period) - span.start.max(start);
             let share = overlap / span.seconds();
+            // An interval of length 0 has the share NaN.
             if share.is_nan() || share <= 0.0 {
                 continue;
             }
@@ -149,6 +155,7 @@ pub(crate) fn without_bulks(report: &Report) -> Vec<Load<'_>> {
     }
 }
 
+/// Appends each load to the first load that has ended before it starts.
 fn join_sequential(loads: Vec<Load<'_>>) -> Vec<Load<'_>> {
     let mut joined: Vec<Load<'_>> = Vec::new();
     for load in loads {
@@ -163,6 +170,7 @@ fn join_sequential(loads: Vec<Load<'_>>) -> Vec<Load<'_>> {
     joined
 }
 
+/// Gives each interval a bucket, unless its midpoint lies in the previous bucket, which has only intervals of other phases.
 fn buckets<'a>(report: &Report, intervals: &[&'a Interval]) -> Vec<Bucket<'a>> {
     let median_lengths_ns = median_lengths_ns(intervals);
     let mut buckets: Vec<Bucket<'a>> = Vec::new();

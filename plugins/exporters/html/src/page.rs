@@ -84,6 +84,7 @@ fn run_content(report: &Report) -> Html {
             charts.push(percentile_charts::latency_by_rate(report));
         }
     }
+    // A breakdown that diagnoses a problem is near the top. Those that only describe the latency come later.
     let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
         .into_iter()
         .partition(|breakdown| breakdown.is_plain() || run_result::is_check(report));

@@ -22,7 +22,7 @@ const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), 
 const MAX_METRICS: usize = 40;
 /// Fewer cores would be rounded to 0.
 const MIN_CORES: f64 = 0.005;
-/// Metrics that other parts of the page show.
+/// Metrics that other parts of the page show. The `covers` functions of `run_result` recognise further such metrics.
 const SHOWN_ELSEWHERE: [&str; 5] = [
     metric::ACHIEVED_RATE.as_str(),
     metric::REQUEST_THROUGHPUT.as_str(),
@@ -204,9 +204,12 @@ fn server_cell(metric: &Metric, report: &Report) -> Cell {
     }
 }
 
+/// The name of a metric, and a further label value that the metric must have, or [`ANY_LABEL`].
+type ServerColumn<'a> = (&'a str, &'a str);
+const ANY_LABEL: &str = "";
+
 /// Builds a row for each series of the first metric, with the values of the other metrics that have the same labels.
-/// Each entry of `metrics` is a metric name and an additional label value that the metric must have (empty for none).
-fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell>)> {
+fn server_rows(report: &Report, metrics: &[ServerColumn<'_>]) -> Vec<(String, Vec<Cell>)> {
     let first = metrics.first().map_or("", |(name, _)| name);
     let rows = report.metrics.iter().filter(|metric| metric.name == first);
     let rows = rows.map(|row| {
@@ -215,7 +218,7 @@ fn server_rows(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Ce
                 let mut labels = row.labels.iter();
                 metric.name == *name
                     && labels.all(|(key, text)| metric.labels.get(key) == Some(text))
-                    && (label.is_empty() || metric.labels.values().any(|text| text == label))
+                    && (*label == ANY_LABEL || metric.labels.values().any(|text| text == label))
             });
             found.map_or_else(
                 || Cell::value(None, ""),
@@ -234,15 +237,21 @@ fn instance_table(report: &Report) -> Html {
         Some(_) => "API servers (requests and cores used are lower bounds after a restart)",
         None => "API servers",
     };
-    let mut columns: Vec<(&str, (&str, &str))> = vec![
-        ("requests served", (metric::SERVER_ANSWERED, "")),
-        ("CPU cores", (metric::SERVER_CORES, "")),
-        ("cores used", (metric::SERVER_CORES_USED, "")),
+    let mut columns: Vec<(&str, ServerColumn<'_>)> = vec![
+        ("requests served", (metric::SERVER_ANSWERED, ANY_LABEL)),
+        ("CPU cores", (metric::SERVER_CORES, ANY_LABEL)),
+        ("cores used", (metric::SERVER_CORES_USED, ANY_LABEL)),
         ("memory", (metric::SERVER_MEMORY, "after")),
     ];
     if run_result::named(report, metric::SERVER_ANSWERED).count() > 1 {
-        columns.insert(1, ("share of the load", (metric::SERVER_LOAD_SHARE, "")));
-        columns.insert(2, ("mean latency", (metric::SERVER_LOAD_LATENCY, "")));
+        columns.insert(
+            1,
+            ("share of the load", (metric::SERVER_LOAD_SHARE, ANY_LABEL)),
+        );
+        columns.insert(
+            2,
+            ("mean latency", (metric::SERVER_LOAD_LATENCY, ANY_LABEL)),
+        );
     }
     let (titles, metrics): (Vec<_>, Vec<_>) = columns.into_iter().unzip();
     let header = [&["instance"], &titles[..]].concat();
@@ -250,25 +259,25 @@ fn instance_table(report: &Report) -> Html {
 }
 
 pub(crate) fn server_tables(report: &Report) -> Html {
-    let rows = |metrics: &[(&str, &str)]| server_rows(report, metrics);
+    let rows = |metrics: &[ServerColumn<'_>]| server_rows(report, metrics);
     let levels = rows(&[
-        (metric::SERVER_SEATS_USED, ""),
-        (metric::SERVER_SEATS, ""),
-        (metric::SERVER_QUEUE_LENGTH, ""),
+        (metric::SERVER_SEATS_USED, ANY_LABEL),
+        (metric::SERVER_SEATS, ANY_LABEL),
+        (metric::SERVER_QUEUE_LENGTH, ANY_LABEL),
     ]);
     let webhooks = rows(&[
-        (metric::SERVER_WEBHOOK_TIME, ""),
-        (metric::SERVER_WEBHOOK_CALLS, ""),
+        (metric::SERVER_WEBHOOK_TIME, ANY_LABEL),
+        (metric::SERVER_WEBHOOK_CALLS, ANY_LABEL),
         (metric::SERVER_WEBHOOK_LATENCY, "0.99"),
     ]);
-    let terminated_watches = rows(&[(metric::SERVER_TERMINATED_WATCHERS, "")]);
+    let terminated_watches = rows(&[(metric::SERVER_TERMINATED_WATCHERS, ANY_LABEL)]);
     html! {
         (instance_table(report))
-        (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[(metric::SERVER_REJECTED, "")])))
+        (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[(metric::SERVER_REJECTED, ANY_LABEL)])))
         (table("Priority levels", &["priority level", "seats in use", "seats", "queued requests"], &levels))
         (table("Webhooks", &["type, webhook", "total time", "calls", "p99"], &webhooks))
         (table("Watches terminated by the server (slow clients)", &["resource", "watches"], &terminated_watches))
-        (table("Storage", &["", "etcd database size"], &rows(&[(metric::SERVER_STORAGE_SIZE, "")])))
+        (table("Storage", &["", "etcd database size"], &rows(&[(metric::SERVER_STORAGE_SIZE, ANY_LABEL)])))
     }
 }
 

@@ -56,18 +56,35 @@ fn response_count(interval: &Interval) -> u64 {
     series.map(|series| series.succeeded + series.failed).sum()
 }
 
+/// Returns true if an interval had pending requests, but only a small fraction of the `expected` responses.
+fn is_stalled(interval: &Interval, expected: u64) -> bool {
+    let count = |name: &str| interval.counters.get(name).copied().unwrap_or(0);
+    // `intended` counts the requests that were due in the interval.
+    let has_pending_requests = count("intended") + count("in_flight") > 0;
+    let seconds = interval.length_ns as f64 / 1e9;
+    has_pending_requests
+        && seconds >= MIN_INTERVAL_SECONDS
+        && expected >= MIN_MEDIAN_RESPONSES
+        && (response_count(interval) as f64) < STALL_RATIO * expected as f64
+}
+
+/// Joins adjacent stalled intervals into one stall, and estimates its start and its end from the neighbouring intervals.
 pub(crate) fn detect(report: &Report) -> Vec<Span> {
     let mut stalls: Vec<Span> = Vec::new();
     // A bulk operation has no steady rate from which a stall would differ.
     let (_, intervals) = split_bulks(report);
-    for phase in intervals.chunk_by(|interval, next| interval.phase == next.phase) {
-        let mut counts: Vec<u64> = phase.iter().copied().map(response_count).collect();
+    for phase_intervals in intervals.chunk_by(|interval, next| interval.phase == next.phase) {
+        let mut counts: Vec<u64> = phase_intervals
+            .iter()
+            .copied()
+            .map(response_count)
+            .collect();
         counts.sort_unstable();
         let median = counts.get(counts.len() / 2).copied().unwrap_or(0);
         if median < MIN_MEDIAN_RESPONSES {
             continue;
         }
-        let name = phase.first().map(|interval| &interval.phase);
+        let name = phase_intervals.first().map(|interval| &interval.phase);
         let plan = report
             .phases
             .iter()
@@ -81,18 +98,12 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
             median.min(planned.unwrap_or(median))
         };
         // Skip the start of the phase, before the first responses have arrived.
-        let mut indexed = phase.iter().enumerate();
-        let active_intervals = indexed
-            .by_ref()
+        let active_intervals = phase_intervals
+            .iter()
+            .enumerate()
             .skip_while(|(_, interval)| response_count(interval) == 0);
         for (index, interval) in active_intervals {
-            let count = |name: &str| interval.counters.get(name).copied().unwrap_or(0);
-            let seconds = interval.length_ns as f64 / 1e9;
-            let has_pending_requests = count("intended") + count("in_flight") > 0;
-            let is_stalled = has_pending_requests
-                && expected(interval) >= MIN_MEDIAN_RESPONSES
-                && (response_count(interval) as f64) < STALL_RATIO * expected(interval) as f64;
-            if !is_stalled || seconds < MIN_INTERVAL_SECONDS {
+            if !is_stalled(interval, expected(interval)) {
                 continue;
             }
             let Span { start, end } = Span::of(report, interval.start_unix_us, interval.length_ns);
@@ -100,7 +111,9 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
                 Some(last) if start - last.end < MAX_GAP_SECONDS => last.end = end,
                 _ => {
                     // The stall started during the previous interval.
-                    let previous = index.checked_sub(1).and_then(|index| phase.get(index));
+                    let previous = index
+                        .checked_sub(1)
+                        .and_then(|index| phase_intervals.get(index));
                     let lead_seconds =
                         previous.map_or(0.0, |interval| idle_seconds(interval, expected(interval)));
                     let start = start - lead_seconds;
@@ -109,7 +122,7 @@ pub(crate) fn detect(report: &Report) -> Vec<Span> {
             }
             // The stall ended during the next interval. The maximum response time in that interval belongs to a request
             // that waited for the whole stall.
-            if let (Some(stall), Some(next)) = (stalls.last_mut(), phase.get(index + 1)) {
+            if let (Some(stall), Some(next)) = (stalls.last_mut(), phase_intervals.get(index + 1)) {
                 let latest = end + next.length_ns as f64 / 1e9;
                 stall.end = (stall.start + max_latency_seconds(next))
                     .max(end)

@@ -276,7 +276,8 @@ fn request_types<'a>(load: &Load<'a>) -> Vec<&'a str> {
     by_count.into_iter().map(|(_, name)| name).collect()
 }
 
-/// Returns the incident, or else the phases and the stalls of a run without concurrent loads.
+/// Returns the labelled time ranges of the charts: the incident, or else the phases and the stalls of a run without
+/// concurrent loads.
 fn bands(report: &Report) -> Vec<Band> {
     let event = |span, label: &str| Band {
         span,
@@ -311,19 +312,30 @@ fn bands(report: &Report) -> Vec<Band> {
         }));
     }
     bands.sort_by(|a, b| a.span.start.total_cmp(&b.span.start));
-    // The labels of concurrent bulk operations would overlap, and so would those of a load and a bulk that start together.
-    let label_share = if has_only_bulks { 0.5 } else { 0.05 };
-    bands.dedup_by(|next, band| {
-        next.span.start < band.span.start + label_share * band.span.seconds()
-    });
+    remove_overlapping_labels(&mut bands, has_only_bulks);
     // A benchmark waits for the effects of a bulk operation until it starts the next.
     if has_only_bulks && search.is_none() {
-        let mut end = end_seconds(report);
-        for band in bands.iter_mut().rev() {
-            (band.span.end, end) = (end, band.span.start);
-        }
+        extend_to_next_band(&mut bands, end_seconds(report));
     }
     let stalls = stalls::detect(report).into_iter();
     bands.extend(stalls.map(|span| event(span, "stall")));
     bands
+}
+
+/// Removes each band that starts early in the previous band. The labels of concurrent bulk operations would overlap, and so
+/// would those of a load and a bulk that start together.
+fn remove_overlapping_labels(bands: &mut Vec<Band>, has_only_bulks: bool) {
+    let label_share = if has_only_bulks { 0.5 } else { 0.05 };
+    bands.dedup_by(|next, band| {
+        next.span.start < band.span.start + label_share * band.span.seconds()
+    });
+}
+
+/// Makes each band end where the next starts, and the last band at `run_end`.
+fn extend_to_next_band(bands: &mut [Band], run_end: f64) {
+    let mut next_start = run_end;
+    for band in bands.iter_mut().rev() {
+        band.span.end = next_start;
+        next_start = band.span.start;
+    }
 }

@@ -20,6 +20,8 @@ use crate::{
     units::{format_duration, format_value},
 };
 
+/// The known quantities, in the order of their charts: the name of a series, and the title of its chart.
+///
 /// A comparison shows only the first [`COMPARED_SERIES`] of these, because its colours cannot also identify instances.
 const TITLES: [(&str, &str); 9] = [
     (metric::SERVER_INTERVAL_CORES_USED.0, "API server CPU usage"),
@@ -65,6 +67,7 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
         let events = events
             .filter(|event| Some(&*event.component) == name && elapsed(report, event.at) >= start);
         chart.bands.extend(events.map(|event| band(report, event)));
+        // The controller's CPU usage is shown with the backlog, and is not aligned with that of other components.
         if has_backlog && name == Some(CONTROLLER) && group[0].name == metric::COMPONENT_CPU {
             chart.section = Section::Objects;
             return (None, chart);
@@ -99,7 +102,7 @@ fn quantity(series: &TimeSeries) -> Option<usize> {
     TITLES.iter().position(|(name, _)| *name == series.name)
 }
 
-/// Makes small multiples: the charts of one quantity are adjacent, and have the same y axis.
+/// Makes the charts of one [`quantity`] adjacent, and gives them the same y axis. Charts without a quantity come last.
 fn align(charts: impl Iterator<Item = (Option<usize>, Chart)>) -> Vec<Chart> {
     let mut charts = Vec::from_iter(charts);
     charts.sort_by_key(|(quantity, _)| quantity.unwrap_or(usize::MAX));
@@ -172,7 +175,9 @@ fn chart(
     }
     let query_series =
         run_result::named(report, &group[0].name).filter(|metric| metric.label("at").is_none());
-    if is_truncated || components.is_empty() && query_series.count() > named.len() {
+    // A Prometheus query may have results for more series than the report has time series for.
+    let omits_query_series = components.is_empty() && query_series.count() > named.len();
+    if is_truncated || omits_query_series {
         notes.push(format!("Only the top {} series are shown.", named.len()));
     }
     for (leader, _) in group_by(leaders, |leader| Some(*leader)) {
@@ -190,6 +195,7 @@ fn chart(
     chart
 }
 
+/// Returns true if the series is that of a component's metric that has both a count and a mean.
 fn is_histogram(series: &TimeSeries, components: &[&Component<'_>]) -> bool {
     let selector = component::selector(&series.labels);
     components
@@ -222,11 +228,13 @@ fn line_points(report: &Report, series: &[&TimeSeries]) -> Vec<(f64, f64)> {
     let (mut line, mut previous_end) = (Vec::new(), f64::INFINITY);
     for point in points(series) {
         let (start, end) = (elapsed(report, point.start), elapsed(report, point.end));
+        // A rate is a mean over its period. Any other value was read at the end of the period.
         let x = if is_rate { start.midpoint(end) } else { end };
         if x < span.start || start > span.end {
             continue;
         }
         if start > previous_end + MIN_GAP_SECONDS {
+            // NaN interrupts the line.
             line.push((previous_end, f64::NAN));
         }
         line.push((x, point.max));

@@ -15,8 +15,8 @@ use crate::{
     units::{format_clock, format_elapsed, format_tick, format_value},
 };
 
-/// Number of steps between the ticks of an axis, at most.
-const STEPS: f64 = 5.0;
+/// Number of steps between the ticks of the y axis, at most. A linear x axis has two more.
+const MAX_TICK_STEPS: f64 = 5.0;
 /// Lines with more points have no dots.
 const MAX_DOTS: usize = 12;
 /// A threshold that is further from the values than this factor is not drawn, because it would flatten the lines.
@@ -97,7 +97,9 @@ impl Chart {
     fn x_scale(&self) -> Scale {
         match &self.x {
             XAxis::Time { span, .. } => Scale::time(span.start, span.end),
-            XAxis::Linear { .. } => Scale::linear(self.points().map(|(x, _)| x), STEPS + 2.0),
+            XAxis::Linear { .. } => {
+                Scale::linear(self.points().map(|(x, _)| x), MAX_TICK_STEPS + 2.0)
+            }
             XAxis::Levels { levels, .. } => Scale::levels(levels.iter().map(|(x, _)| *x).collect()),
             XAxis::Categories { labels, .. } => Scale::categories(labels.len()),
         }
@@ -109,12 +111,12 @@ impl Chart {
         values.extend(&self.y_extent);
         match self.x {
             XAxis::Levels { .. } if self.x_scale().is_log => {
-                Scale::adaptive(values, &self.unit, STEPS)
+                Scale::adaptive(values, &self.unit, MAX_TICK_STEPS)
             }
             // A logarithmic y axis alone would make linear growth look like saturation.
-            XAxis::Levels { .. } => Scale::linear_in(values, &self.unit, STEPS),
-            _ if self.unit == SECONDS => Scale::latency(&values, STEPS),
-            _ => Scale::linear_in(values, &self.unit, STEPS),
+            XAxis::Levels { .. } => Scale::linear_in(values, &self.unit, MAX_TICK_STEPS),
+            _ if self.unit == SECONDS => Scale::latency(&values, MAX_TICK_STEPS),
+            _ => Scale::linear_in(values, &self.unit, MAX_TICK_STEPS),
         }
     }
 
@@ -195,7 +197,7 @@ impl Plot {
         }
     }
 
-    /// Formats a point in the coordinates of the SVG's view box.
+    /// Formats a point in the coordinates of the SVG's view box, which is 1000 by 1000 with its origin at the top left.
     fn coordinates(&self, (x, y): Point) -> String {
         let (x, y) = (self.x.percent(x), 100.0 - self.y.percent(y));
         format!("{:.1},{:.0}", x * 10.0, y * 10.0)
@@ -233,6 +235,7 @@ impl Plot {
     fn error_bar(&self, ends: [Point; 2]) -> String {
         let [low, high] = ends.map(|end| {
             let is_inside = (self.y.min()..=self.y.max()).contains(&end.1);
+            // The cap is a horizontal stroke of 14 units, centred on the end.
             self.coordinates(end) + if is_inside { "m-7,0h14m-7,0" } else { "" }
         });
         format!("M{low}L{high}")

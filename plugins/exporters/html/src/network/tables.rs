@@ -40,6 +40,7 @@ impl<'a> NetworkResults<'a> {
             |pair: &&Pair<'_>| pair.label(PATH) == path && pair.label(VARIANT) == variant;
         let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(in_group).collect();
         let fastest = pairs.last().and_then(|pair| pair.mean).unwrap_or(0.0);
+        // `--slower` ranges from 0% for the fastest pair to 60%. The ratio works whether higher or lower values are better.
         let shading = |pair: &Pair<'_>| {
             let mean = pair.mean.unwrap_or(0.0);
             let (min, max) = (mean.min(fastest), mean.max(fastest));
@@ -119,6 +120,7 @@ impl<'a> NetworkResults<'a> {
         let rows: Vec<_> = groups
             .into_iter()
             .map(|(group, means)| {
+                // The means are in the order of the pairs: slowest first.
                 let cell = |index: usize| Cell::value(means.get(index).copied(), self.unit);
                 let cells = vec![
                     Cell::count(means.len() as u64),
@@ -143,6 +145,7 @@ impl<'a> NetworkResults<'a> {
         let pairs = self.pairs.iter();
         let pair_labels: BTreeSet<&String> = pairs.flat_map(|pair| pair.labels.keys()).collect();
         // A tool may measure a metric in several ways, which it distinguishes by its own labels.
+        // A column is therefore identified by the metric's name and these labels.
         let column = |metric: &'a Metric| -> (&'a str, Vec<(&'a String, &'a String)>) {
             let tool_labels = metric
                 .labels
