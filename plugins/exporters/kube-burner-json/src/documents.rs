@@ -100,6 +100,25 @@ pub(crate) type Files = BTreeMap<String, Vec<Value>>;
 
 pub(crate) fn from_report(report: &report::Report) -> Files {
     let mut files = Files::new();
+    add_job_summaries(report, &mut files);
+    add_profile_metrics(report, &mut files);
+    restore_metric_names(report, &mut files);
+    let has_jobs = !files.is_empty();
+    if has_jobs {
+        add_component_metrics(report, &mut files);
+        add_alerts(report, &mut files);
+    } else if is_audit(report) {
+        add_audit_metrics(report, &mut files);
+    }
+
+    add_latency_quantiles(report, &mut files);
+    add_object_documents(report, &mut files);
+    remove_skipped_jobs(&mut files);
+    add_cluster_metadata(report, &mut files);
+    files
+}
+
+fn add_job_summaries(report: &report::Report, files: &mut Files) {
     let elapsed = report
         .metrics
         .iter()
@@ -111,37 +130,55 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
     if let Some(summaries) = files.get_mut("jobSummary") {
         add_run_failure(report, summaries);
     }
+}
+
+fn add_profile_metrics(report: &report::Report, files: &mut Files) {
     let profile_metrics = report
         .metrics
         .iter()
         .filter(|metric| !BUILT_IN_METRICS.contains(&&*metric.name));
-    let job_end = |metric: &report::Metric| job_end_ns(report, metric.labels.get("job")?);
-    for (metric, end_ns) in profile_metrics.filter_map(|metric| Some((metric, job_end(metric)?))) {
+    for (metric, end_ns) in
+        profile_metrics.filter_map(|metric| Some((metric, metric_job_end_ns(report, metric)?)))
+    {
         let file = files.entry(metric.name.clone()).or_default();
         file.push(metric_document(report, metric, end_ns));
     }
-    restore_metric_names(report, &mut files);
-    let has_jobs = !files.is_empty();
-    // The report of `audit` has only the results of its queries.
+}
+
+/// Returns the end of the job that a metric belongs to, or `None` if it belongs to no job.
+fn metric_job_end_ns(report: &report::Report, metric: &report::Metric) -> Option<u64> {
+    job_end_ns(report, metric.labels.get("job")?)
+}
+
+/// The report of `audit` has only the results of its queries.
+fn is_audit(report: &report::Report) -> bool {
     let is_network = run_result::network::main_metric(report).is_some();
-    if !has_jobs && !is_network && report.phases.is_empty() && report.distributions.is_empty() {
-        for metric in &report.metrics {
-            let mut document = metric_document(report, metric, report.length_ns);
-            (document["jobName"], document["labels"]) = (
-                json!("kube-burner-indexing"),
-                json!(BTreeMap::from_iter(series_labels(metric))),
-            );
-            files.entry(metric.name.clone()).or_default().push(document);
-        }
-    }
-    // Components are observed during the whole run, so their documents belong to no job.
+    !is_network && report.phases.is_empty() && report.distributions.is_empty()
+}
+
+fn add_audit_metrics(report: &report::Report, files: &mut Files) {
     for metric in &report.metrics {
-        if has_jobs && run_result::component::covers(metric) && job_end(metric).is_none() {
+        let mut document = metric_document(report, metric, report.length_ns);
+        (document["jobName"], document["labels"]) = (
+            json!("kube-burner-indexing"),
+            json!(BTreeMap::from_iter(series_labels(metric))),
+        );
+        files.entry(metric.name.clone()).or_default().push(document);
+    }
+}
+
+/// Components are observed during the whole run, so their documents belong to no job.
+fn add_component_metrics(report: &report::Report, files: &mut Files) {
+    for metric in &report.metrics {
+        if run_result::component::covers(metric) && metric_job_end_ns(report, metric).is_none() {
             let file = files.entry(metric.name.clone()).or_default();
             file.push(metric_document(report, metric, report.length_ns));
         }
     }
-    for alert in alerts::from_report(report).into_iter().filter(|_| has_jobs) {
+}
+
+fn add_alerts(report: &report::Report, files: &mut Files) {
+    for alert in alerts::from_report(report) {
         let file = files.entry("alert".to_owned()).or_default();
         file.push(json!({
             "metricName": "alert",
@@ -151,6 +188,9 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
             "description": alert.description,
         }));
     }
+}
+
+fn add_latency_quantiles(report: &report::Report, files: &mut Files) {
     for distribution in &report.distributions {
         let entry = LATENCY_DOCUMENTS
             .iter()
@@ -163,6 +203,9 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
             file.push(quantiles_document(report, document, job, distribution));
         }
     }
+}
+
+fn add_object_documents(report: &report::Report, files: &mut Files) {
     for document in report
         .documents
         .iter()
@@ -181,7 +224,9 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
             file.or_default().extend(object_documents);
         }
     }
-    remove_skipped_jobs(&mut files);
+}
+
+fn add_cluster_metadata(report: &report::Report, files: &mut Files) {
     for key in CLUSTER_METADATA {
         let Some(text) = report.environment.get(key) else {
             continue;
@@ -189,7 +234,7 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
         let value = text
             .parse::<u64>()
             .map_or_else(|_| json!(text), Value::from);
-        for (name, documents) in &mut files {
+        for (name, documents) in files.iter_mut() {
             for document in documents {
                 let target = match &**name {
                     "jobSummary" => document,
@@ -199,7 +244,6 @@ pub(crate) fn from_report(report: &report::Report) -> Files {
             }
         }
     }
-    files
 }
 
 /// Removes the documents of jobs with `skipIndexing`.

@@ -31,6 +31,7 @@ impl Exporter for KubeBurnerJson {
     type Config = Config;
 
     fn begin(context: BeginContext, _: Config) -> Result<Self, Failure> {
+        // For `--queries`, the host calls this method only to convert a profile, and exports no report.
         let is_conversion = context.convert_queries(queries::from_profile)?;
         if !is_conversion && !matches!(&*context.sink_kind, "directory" | "http") {
             let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL (Elasticsearch or OpenSearch)";
@@ -50,7 +51,7 @@ impl Exporter for KubeBurnerJson {
         if files.is_empty()
             && let Some(summary) = documents::failed_start(&report)
         {
-            // Only a directory would still show the result of an earlier run.
+            // The summary of a failed start overwrites that of an earlier run in a directory. An index has nothing to overwrite.
             if self.is_url {
                 return Ok(());
             }
@@ -126,6 +127,7 @@ impl KubeBurnerJson {
             }
         }
         if let Some(first) = rejected.first() {
+            // The batches request only the statuses, so send one document again to get the index's reason.
             let receipt = self.post("/_bulk", first.clone())?;
             let count = rejected.len();
             let message =
