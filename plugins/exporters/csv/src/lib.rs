@@ -92,7 +92,8 @@ impl Exporter for Csv {
             write!(output, "{row}\r\n")?;
             lines += 1;
         }
-        if lines == 1 && report.is_completed() && !report.metrics.is_empty() {
+        let has_only_header = lines == 1;
+        if has_only_header && report.is_completed() && !report.metrics.is_empty() {
             kperf_sdk::warn!(
                 "this table has no rows; for the report's metrics, add --output-set csv.table=metrics"
             );
@@ -128,6 +129,7 @@ fn benchmark_latency_rows(report: &Report) -> impl Iterator<Item = String> {
     };
     distributions.iter().map(|distribution| {
         let series = format!("{} {}", distribution.name, label_text(&distribution.labels));
+        // The samples go under `succeeded`, the missing samples under `failed`, and the quantiles under `response_*`.
         format!(
             ",{},,,,{},{},,{}{}",
             text_cell(series.trim_end()),
@@ -143,7 +145,8 @@ fn has_only_metrics(report: &Report) -> bool {
     report.phases.is_empty() && !(report.metrics.is_empty() && report.distributions.is_empty())
 }
 
-/// The request columns stay empty, because scripts rely on their positions.
+/// Builds the `requests` table of a report without requests: the metrics are in further columns. The request columns stay
+/// empty, because scripts rely on their positions.
 fn appended_metric_rows(report: &Report) -> Rows<'_> {
     let mut rows = Vec::from_iter(report.metrics.iter().map(metric_cells));
     for distribution in &report.distributions {

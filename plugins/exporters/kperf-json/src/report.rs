@@ -272,6 +272,7 @@ fn raw_latencies(
     }
     for phase in phases {
         let raw = phase.raw.as_ref()?;
+        // The raw data has one column per field. `failure` is 0 for a request that succeeded.
         let succeeded = raw.failure.iter().filter(|failure| **failure == 0).count();
         if (succeeded as u64) < phase.overall.succeeded {
             // The raw data contains only the failures.
@@ -313,6 +314,7 @@ fn errors(phase: &report::Phase, server: &str) -> Vec<ResponseError> {
         .zip(&raw.failure)
         .zip(times)
         .filter_map(|((series, failure), (intended_unix_us, response_ns))| {
+            // `failure` is 0 for a success, and otherwise 1 + an index into `failures`.
             let failure = raw.failures.get((*failure as usize).checked_sub(1)?)?;
             let name = phase
                 .series

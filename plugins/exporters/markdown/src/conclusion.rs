@@ -154,11 +154,9 @@ pub(crate) fn write_warnings(report: &Report, document: &mut Document) {
     let mut items = Vec::new();
     // As in the summary, a run that has passed has no errors.
     let has_passed = RunResult::of(report) <= RunResult::Pass;
+    let error_label = if has_passed { "Warning" } else { "Error" };
     for (label, severity) in [
-        (
-            if has_passed { "Warning" } else { "Error" },
-            Severity::Error,
-        ),
+        (error_label, Severity::Error),
         ("Warning", Severity::Warning),
         ("Skipped", Severity::Info),
     ] {

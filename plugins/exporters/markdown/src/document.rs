@@ -13,6 +13,30 @@ const MAX_MAIN_TABLE_BYTES: usize = 45_000;
 /// Further rows are folded.
 const MAX_VISIBLE_ROWS: usize = 15;
 
+/// The limits on the rows of a section.
+#[derive(Clone, Copy)]
+struct Limits {
+    /// Further rows are folded.
+    visible_rows: usize,
+    /// Further rows are omitted.
+    bytes: usize,
+}
+
+impl Limits {
+    const DEFAULT: Self = Self {
+        visible_rows: MAX_VISIBLE_ROWS,
+        bytes: MAX_SECTION_BYTES,
+    };
+    const FOLDED: Self = Self {
+        visible_rows: 0,
+        bytes: MAX_SECTION_BYTES,
+    };
+    const MAIN_TABLE: Self = Self {
+        visible_rows: usize::MAX,
+        bytes: MAX_MAIN_TABLE_BYTES,
+    };
+}
+
 /// The cells of a table row.
 pub(crate) type Row = Vec<String>;
 
@@ -35,35 +59,29 @@ impl Document {
     /// Adds a section with a list, unless there are no items.
     pub(crate) fn list(&mut self, title: &str, items: &[String]) {
         let mut lines = items.iter().map(|item| format!("- {item}\n"));
-        self.section(title, "", &mut lines, MAX_VISIBLE_ROWS);
+        self.section(title, "", &mut lines, Limits::DEFAULT);
     }
 
     /// Adds a section with a table, unless there are no rows. Columns without content are omitted.
     pub(crate) fn table(&mut self, title: &str, columns: &[Column], rows: &[Row]) {
-        self.table_with_visible_rows(title, columns, rows, MAX_VISIBLE_ROWS);
+        self.table_with_limits(title, columns, rows, Limits::DEFAULT);
     }
 
     /// Like [`Self::table`], but folds all rows.
     pub(crate) fn folded_table(&mut self, title: &str, columns: &[Column], rows: &[Row]) {
-        self.table_with_visible_rows(title, columns, rows, 0);
+        self.table_with_limits(title, columns, rows, Limits::FOLDED);
     }
 
     /// Like [`Self::table`], but folds no rows, and may take most of the document.
     pub(crate) fn main_table(&mut self, title: &str, columns: &[Column], rows: &[Row]) {
-        self.table_with_visible_rows(title, columns, rows, usize::MAX);
+        self.table_with_limits(title, columns, rows, Limits::MAIN_TABLE);
     }
 
     pub(crate) fn into_text(self) -> String {
         self.0
     }
 
-    fn table_with_visible_rows(
-        &mut self,
-        title: &str,
-        columns: &[Column],
-        rows: &[Row],
-        visible: usize,
-    ) {
+    fn table_with_limits(&mut self, title: &str, columns: &[Column], rows: &[Row], limits: Limits) {
         let has_content = |index: usize| {
             let mut cells = rows.iter().filter_map(|row| row.get(index));
             cells.any(|cell| !cell.is_empty())
@@ -86,7 +104,7 @@ impl Document {
         let mut lines = rows
             .iter()
             .map(|row| line(&mut row.iter().map(String::as_str)));
-        self.section(title, &(names + &alignments), &mut lines, visible);
+        self.section(title, &(names + &alignments), &mut lines, limits);
     }
 
     fn section(
@@ -94,7 +112,7 @@ impl Document {
         title: &str,
         header: &str,
         lines: &mut dyn ExactSizeIterator<Item = String>,
-        visible: usize,
+        limits: Limits,
     ) {
         let total = lines.len();
         if total == 0 {
@@ -103,10 +121,7 @@ impl Document {
         self.block(&format!("### {title}"));
         let budget = MAX_DOCUMENT_BYTES
             .saturating_sub(self.0.len())
-            .min(match visible {
-                usize::MAX => MAX_MAIN_TABLE_BYTES,
-                _ => MAX_SECTION_BYTES,
-            });
+            .min(limits.bytes);
         let mut bytes = 0;
         let lines: Vec<String> = lines
             .take_while(|line| {
@@ -114,7 +129,7 @@ impl Document {
                 bytes <= budget
             })
             .collect();
-        let (shown, folded) = lines.split_at(lines.len().min(visible));
+        let (shown, folded) = lines.split_at(lines.len().min(limits.visible_rows));
         self.push_lines(header, shown);
         if !folded.is_empty() {
             let more = if shown.is_empty() { "" } else { " more" };

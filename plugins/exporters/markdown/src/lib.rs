@@ -77,6 +77,7 @@ impl Markdown {
 
 /// The sections are in order of importance, because the last ones are shortened if the document gets too long.
 fn render(report: &Report, title: &str, is_simulated: bool) -> String {
+    // A breakdown that diagnoses a problem is near the top. Those that only describe the latency come later.
     let (plain, diagnosed): (Vec<_>, Vec<_>) = Breakdown::from_report(report)
         .into_iter()
         .partition(|breakdown| breakdown.is_plain() || run_result::is_check(report));

@@ -19,6 +19,7 @@ pub(crate) enum SummaryData {
     Latencies(PerfData),
     /// A document from the benchmark, written unchanged.
     Document(String),
+    /// A document from the benchmark that is compressed with gzip and encoded in base64. It is unpacked when written.
     Packed(String),
 }
 

@@ -47,7 +47,8 @@ pub(crate) fn from_report(report: &Report) -> Results {
             (value_name(metric), value)
         })
         .collect();
-    // In a comparison or a network benchmark, these metrics are the results.
+    // Metrics that differ only in their labels overwrite each other. That matters in a report without phases, such as a
+    // comparison or a network benchmark, whose results are these metrics.
     let omitted = metrics.count() - values.len();
     if omitted > 0 && report.phases.is_empty() {
         kperf_sdk::warn!(
@@ -58,6 +59,7 @@ pub(crate) fn from_report(report: &Report) -> Results {
         let Some((subject, result)) = threshold_result(threshold, &values) else {
             continue;
         };
+        // A ratio is stored as a metric `NAME/OTHER`, but perfscale-audit has it only in the threshold result of `NAME`.
         values.remove(&format!(
             "{subject}/{}",
             result.threshold_metric.as_deref().unwrap_or_default()
@@ -89,7 +91,7 @@ fn threshold_result(
     values: &BTreeMap<String, ResultValue>,
 ) -> Option<(String, ThresholdResult)> {
     let subject = threshold.expression.strip_prefix('"')?.split_once('"')?.0;
-    // Resource names may also contain slashes.
+    // Resource names may also contain slashes, so find the slash that has a known value on each side.
     let ratio = subject.match_indices('/').find_map(|(index, _)| {
         let (numerator, denominator) = (&subject[..index], &subject[index + 1..]);
         let divisor = values

@@ -82,7 +82,8 @@ impl Exporter for Pushgateway {
         let mut exposition = metrics::in_progress(&self.run_id, &self.running_totals, &self.config);
         exposition.rename_colliding_labels(&self.config.grouping);
         // Do not retry: newer results would be available by then.
-        if let Err(failure) = self.push(&exposition, false) {
+        let retry = false;
+        if let Err(failure) = self.push(&exposition, retry) {
             kperf_sdk::warn!("cannot push intermediate results: {}", failure.message);
         }
         Ok(())
@@ -104,7 +105,8 @@ impl Exporter for Pushgateway {
                     "grouping.{name} collides with the sample label `{name}`; pushing the sample label as `{renamed}`"
                 );
             }
-            self.push(&exposition, true)
+            let retry = true;
+            self.push(&exposition, retry)
         } else {
             sink::write(&self.sink, exposition.to_text().as_bytes())
         }
