@@ -7,6 +7,9 @@
 //!
 //! A kubelet's next request is scheduled when the previous response arrives, because lease updates and watches require
 //! the resource version of that response.
+//!
+//! As in client-go, a reflector lists and then watches one collection. A [`Step`] is one request of one node. It travels with
+//! the request as its tag, which the host returns with the response.
 
 mod protobuf;
 mod reflectors;
@@ -82,6 +85,11 @@ const WATCH_DURATION: Duration = Duration::from_secs(24 * 3600);
 /// The host's limit on the number of templates.
 const MAX_TEMPLATES: usize = 12_500;
 const TEMPLATES_PER_USER: usize = 5;
+
+// The indices of the captures in a response, in the order in which `NodeTemplates::new` declares them.
+const CAPTURED_VERSION: usize = 0;
+const CAPTURED_UID: usize = 1;
+const CAPTURED_CREATION_TIME: usize = 2;
 
 /// The request templates of one node, or those shared by all nodes.
 struct NodeTemplates {
@@ -373,8 +381,9 @@ impl Kubelets {
         Some(match action {
             // After a timeout, the node may already exist.
             Action::Register if is_success || outcome.status == Some(409) => {
-                state.uid = captured(1);
-                self.objects.sync_clock(&captured(2), end_ns);
+                state.uid = captured(CAPTURED_UID);
+                self.objects
+                    .sync_clock(&captured(CAPTURED_CREATION_TIME), end_ns);
                 // A kubelet lists its pods about a second after its start, and then the objects that the pods use.
                 let reflectors = Reflector::PODS.0..state.reflector_versions.len() as u32;
                 let lists = reflectors.map(|index| Action::List(Reflector(index)));
@@ -388,7 +397,8 @@ impl Kubelets {
             }
             Action::Register => (Action::Register, RETRY_BACKOFF_NS),
             Action::CreateLease | Action::RenewLease | Action::PatchLease if is_success => {
-                state.lease_version = captured(0);
+                state.lease_version = captured(CAPTURED_VERSION);
+                // A jitter of up to 4%.
                 let jitter_ns = self.random.below(LEASE_RENEW_INTERVAL_NS / 25);
                 (Action::RenewLease, LEASE_RENEW_INTERVAL_NS + jitter_ns)
             }
@@ -404,6 +414,7 @@ impl Kubelets {
             Action::Status if state.has_reported_status => (action, STATUS_INTERVAL_NS),
             Action::Status => {
                 state.has_reported_status = true;
+                // The second report follows after 0.5 to 1.5 intervals, which spreads the reports of the nodes.
                 (
                     action,
                     STATUS_INTERVAL_NS / 2 + self.random.below(STATUS_INTERVAL_NS),
@@ -412,7 +423,7 @@ impl Kubelets {
             Action::List(reflector) => {
                 // A failed list has no version, so the retry accepts any version that the server has.
                 *state.reflector_versions.get_mut(reflector.0 as usize)? =
-                    captured(0).parse().unwrap_or(0);
+                    captured(CAPTURED_VERSION).parse().unwrap_or(0);
                 if is_success {
                     (Action::Watch(reflector), FOLLOW_UP_DELAY_NS)
                 } else {
@@ -420,7 +431,7 @@ impl Kubelets {
                 }
             }
             Action::Watch(reflector) => {
-                if let Ok(version) = captured(0).parse() {
+                if let Ok(version) = captured(CAPTURED_VERSION).parse() {
                     *state.reflector_versions.get_mut(reflector.0 as usize)? = version;
                 }
                 // An error event, such as 410 for an expired version, is also of the class `http`.
@@ -430,7 +441,8 @@ impl Kubelets {
                 } else {
                     action
                 };
-                // A watch's service time only covers establishing the watch.
+                // A watch's service time only covers establishing the watch, so `end_ns` may be long past. Continue one
+                // second after the latest known response instead.
                 (next, self.queue.now_ns() - end_ns + SECOND_NS)
             }
         })

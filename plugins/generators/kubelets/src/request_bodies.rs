@@ -11,10 +11,52 @@ pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-no
 /// Kubelets report at most this many images, which make up most of a Node object's size.
 const IMAGE_COUNT: u32 = 50;
 const LEASE_DURATION_SECONDS: u64 = 40;
-/// `ObjectMeta.labels`.
-const LABELS: u64 = 11;
-/// `NodeSpec.unschedulable`.
-const UNSCHEDULABLE: u64 = 4;
+
+/// The protobuf field numbers, each named after its message and its field.
+mod field {
+    pub(super) const OBJECT_METADATA: u64 = 1;
+    pub(super) const OBJECT_SPEC: u64 = 2;
+    pub(super) const OBJECT_STATUS: u64 = 3;
+
+    pub(super) const META_NAME: u64 = 1;
+    pub(super) const META_NAMESPACE: u64 = 3;
+    pub(super) const META_RESOURCE_VERSION: u64 = 6;
+    pub(super) const META_LABELS: u64 = 11;
+    pub(super) const META_OWNER_REFERENCES: u64 = 13;
+
+    pub(super) const OWNER_KIND: u64 = 1;
+    pub(super) const OWNER_NAME: u64 = 3;
+    pub(super) const OWNER_UID: u64 = 4;
+    pub(super) const OWNER_API_VERSION: u64 = 5;
+
+    pub(super) const NODE_SPEC_UNSCHEDULABLE: u64 = 4;
+    pub(super) const NODE_SPEC_TAINTS: u64 = 5;
+    pub(super) const TAINT_KEY: u64 = 1;
+    pub(super) const TAINT_EFFECT: u64 = 3;
+
+    pub(super) const NODE_STATUS_CAPACITY: u64 = 1;
+    pub(super) const NODE_STATUS_ALLOCATABLE: u64 = 2;
+    pub(super) const NODE_STATUS_CONDITIONS: u64 = 4;
+    pub(super) const NODE_STATUS_ADDRESSES: u64 = 5;
+    pub(super) const NODE_STATUS_IMAGES: u64 = 8;
+    pub(super) const MAP_KEY: u64 = 1;
+    pub(super) const MAP_VALUE: u64 = 2;
+    pub(super) const QUANTITY_STRING: u64 = 1;
+    pub(super) const CONDITION_TYPE: u64 = 1;
+    pub(super) const CONDITION_STATUS: u64 = 2;
+    pub(super) const CONDITION_REASON: u64 = 5;
+    pub(super) const CONDITION_MESSAGE: u64 = 6;
+    pub(super) const ADDRESS_TYPE: u64 = 1;
+    pub(super) const ADDRESS_ADDRESS: u64 = 2;
+    pub(super) const IMAGE_NAMES: u64 = 1;
+    pub(super) const IMAGE_SIZE_BYTES: u64 = 2;
+
+    pub(super) const LEASE_HOLDER_IDENTITY: u64 = 1;
+    pub(super) const LEASE_DURATION: u64 = 2;
+    pub(super) const LEASE_RENEW_TIME: u64 = 4;
+    pub(super) const TIME_SECONDS: u64 = 1;
+    pub(super) const TIME_NANOS: u64 = 2;
+}
 
 /// Builds the request bodies of a run.
 pub(crate) struct ObjectBuilder {
@@ -67,10 +109,10 @@ impl ObjectBuilder {
 
     /// An `ObjectMeta` with the label by which `kperf-host cleanup` finds the object.
     fn metadata(&self, name: &str) -> Message {
-        let metadata = Message::new().string(1, name);
+        let metadata = Message::new().string(field::META_NAME, name);
         match &*self.run {
             "" => metadata,
-            run => metadata.entry(LABELS, "kperf-host.io/run", run),
+            run => metadata.entry(field::META_LABELS, "kperf-host.io/run", run),
         }
     }
 
@@ -85,36 +127,45 @@ impl ObjectBuilder {
     pub(crate) fn node(&self, name: &str) -> Vec<u8> {
         let metadata = self
             .metadata(name)
-            .entry(LABELS, "kubernetes.io/hostname", name)
+            .entry(field::META_LABELS, "kubernetes.io/hostname", name)
             .entry(
-                LABELS,
+                field::META_LABELS,
                 "node.kubernetes.io/exclude-from-external-load-balancers",
                 "true",
             )
             // The nodes become NotReady after the load. If they counted as an outage, evictions from failed real nodes would slow or stop.
-            .entry(LABELS, "node.kubernetes.io/exclude-disruption", "true");
+            .entry(
+                field::META_LABELS,
+                "node.kubernetes.io/exclude-disruption",
+                "true",
+            );
         // Many DaemonSets tolerate all taints of only one effect.
         let taint = |effect| {
             Message::new()
-                .string(1, "kperf-host.io/kubelets")
-                .string(3, effect)
+                .string(field::TAINT_KEY, "kperf-host.io/kubelets")
+                .string(field::TAINT_EFFECT, effect)
         };
         // Autoscalers ignore taints, but by default count only schedulable nodes as capacity. Without the matching taint, the
         // node lifecycle controller would patch every node.
         let cordon = Message::new()
-            .string(1, "node.kubernetes.io/unschedulable")
-            .string(3, "NoSchedule");
+            .string(field::TAINT_KEY, "node.kubernetes.io/unschedulable")
+            .string(field::TAINT_EFFECT, "NoSchedule");
         let spec = Message::new()
-            .integer(UNSCHEDULABLE, 1)
-            .message(5, &taint("NoSchedule"))
-            .message(5, &taint("NoExecute"))
-            .message(5, &cordon);
-        let address = Message::new().string(1, "Hostname").string(2, name);
-        let status = self.node_status.clone().message(5, &address);
+            .integer(field::NODE_SPEC_UNSCHEDULABLE, 1)
+            .message(field::NODE_SPEC_TAINTS, &taint("NoSchedule"))
+            .message(field::NODE_SPEC_TAINTS, &taint("NoExecute"))
+            .message(field::NODE_SPEC_TAINTS, &cordon);
+        let address = Message::new()
+            .string(field::ADDRESS_TYPE, "Hostname")
+            .string(field::ADDRESS_ADDRESS, name);
+        let status = self
+            .node_status
+            .clone()
+            .message(field::NODE_STATUS_ADDRESSES, &address);
         let node = Message::new()
-            .message(1, &metadata)
-            .message(2, &spec)
-            .message(3, &status);
+            .message(field::OBJECT_METADATA, &metadata)
+            .message(field::OBJECT_SPEC, &spec)
+            .message(field::OBJECT_STATUS, &status);
         node.to_body("v1", "Node")
     }
 
@@ -130,25 +181,27 @@ impl ObjectBuilder {
     pub(crate) fn lease(&self, name: &str, node: &Node, elapsed_ns: u64) -> Vec<u8> {
         let mut metadata = self
             .metadata(name)
-            .string(3, "kube-node-lease")
-            .string(6, &node.lease_version);
+            .string(field::META_NAMESPACE, "kube-node-lease")
+            .string(field::META_RESOURCE_VERSION, &node.lease_version);
         if !node.uid.is_empty() {
             let owner = Message::new()
-                .string(1, "Node")
-                .string(3, name)
-                .string(4, &node.uid)
-                .string(5, "v1");
-            metadata = metadata.message(13, &owner);
+                .string(field::OWNER_KIND, "Node")
+                .string(field::OWNER_NAME, name)
+                .string(field::OWNER_UID, &node.uid)
+                .string(field::OWNER_API_VERSION, "v1");
+            metadata = metadata.message(field::META_OWNER_REFERENCES, &owner);
         }
         let unix_ns = self.unix_ns(elapsed_ns);
         let renew_time = Message::new()
-            .integer(1, unix_ns / SECOND_NS)
-            .integer(2, unix_ns % SECOND_NS / 1000 * 1000);
+            .integer(field::TIME_SECONDS, unix_ns / SECOND_NS)
+            .integer(field::TIME_NANOS, unix_ns % SECOND_NS / 1000 * 1000);
         let spec = Message::new()
-            .string(1, name)
-            .integer(2, LEASE_DURATION_SECONDS)
-            .message(4, &renew_time);
-        let lease = Message::new().message(1, &metadata).message(2, &spec);
+            .string(field::LEASE_HOLDER_IDENTITY, name)
+            .integer(field::LEASE_DURATION, LEASE_DURATION_SECONDS)
+            .message(field::LEASE_RENEW_TIME, &renew_time);
+        let lease = Message::new()
+            .message(field::OBJECT_METADATA, &metadata)
+            .message(field::OBJECT_SPEC, &spec);
         lease.to_body("coordination.k8s.io/v1", "Lease")
     }
 
@@ -175,26 +228,32 @@ fn node_status() -> Message {
         ("ephemeral-storage", "100Gi"),
         ("pods", "110"),
     ] {
-        let quantity = Message::new().string(1, amount);
-        let entry = Message::new().string(1, resource).message(2, &quantity);
-        // `capacity` and `allocatable`.
-        status = status.message(1, &entry).message(2, &entry);
+        let quantity = Message::new().string(field::QUANTITY_STRING, amount);
+        let entry = Message::new()
+            .string(field::MAP_KEY, resource)
+            .message(field::MAP_VALUE, &quantity);
+        status = status
+            .message(field::NODE_STATUS_CAPACITY, &entry)
+            .message(field::NODE_STATUS_ALLOCATABLE, &entry);
     }
     for (kind, value, reason) in CONDITIONS {
         let condition = Message::new()
-            .string(1, kind)
-            .string(2, value)
-            .string(5, reason)
-            .string(6, "simulated node: no kubelet is running");
-        status = status.message(4, &condition);
+            .string(field::CONDITION_TYPE, kind)
+            .string(field::CONDITION_STATUS, value)
+            .string(field::CONDITION_REASON, reason)
+            .string(
+                field::CONDITION_MESSAGE,
+                "simulated node: no kubelet is running",
+            );
+        status = status.message(field::NODE_STATUS_CONDITIONS, &condition);
     }
     for number in 0..IMAGE_COUNT {
         let name = format!("registry.example/team-{}/image-{number}", number % 7);
         let image = Message::new()
-            .string(1, &format!("{name}@sha256:{number:064x}"))
-            .string(1, &format!("{name}:v1.{number}.0"))
-            .integer(2, 50_000_000 + u64::from(number));
-        status = status.message(8, &image);
+            .string(field::IMAGE_NAMES, &format!("{name}@sha256:{number:064x}"))
+            .string(field::IMAGE_NAMES, &format!("{name}:v1.{number}.0"))
+            .integer(field::IMAGE_SIZE_BYTES, 50_000_000 + u64::from(number));
+        status = status.message(field::NODE_STATUS_IMAGES, &image);
     }
     status
 }

@@ -84,7 +84,10 @@ impl RequestQueue {
         self.send_times_ns.drain(..count).collect()
     }
 
-    /// The bound is in whole seconds, so the rounded time of a tag gives the same result.
+    /// Returns true if a starting kubelet waits for the response to this request.
+    ///
+    /// The step of a response has its time rounded by the request's tag. The bound is in whole seconds, so the result is the
+    /// same for the request and for its response.
     fn continues_startup(&self, step: Step) -> bool {
         matches!(step.action, Action::Register | Action::List(_))
             && step.scheduled_ns < self.startup_ns + LOOKAHEAD_NS
