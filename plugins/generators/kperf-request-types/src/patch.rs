@@ -2,6 +2,9 @@
 //!
 //! The API server skips the write if a patch changes nothing. A fixed body, as in kperf, therefore writes each object
 //! only once, unless another body sets the same field to a different value.
+//!
+//! The plugin warns about such bodies. A phase may have several `patch` entries for the same objects, so `open` collects
+//! the body of each entry, and the first call of `next` checks them together.
 
 use std::{cell::RefCell, collections::BTreeMap};
 
@@ -86,8 +89,12 @@ impl NumberedBody {
     }
 }
 
-/// The series of the requests, and the name prefix of the objects.
-type PatchTarget = (String, String);
+/// Identifies the objects that an entry patches.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct PatchTarget {
+    series: String,
+    name_prefix: String,
+}
 
 /// The fields that a body sets.
 struct FieldWrites {
@@ -99,6 +106,7 @@ struct FieldWrites {
 
 impl FieldWrites {
     fn from_body(body: Value, is_numbered: bool) -> Self {
+        // A JSON Patch is an array of operations. A merge patch is an object that applies to the root.
         let mut pending = match body {
             Value::Array(operations) => operations
                 .iter()
@@ -112,6 +120,7 @@ impl FieldWrites {
                 .collect(),
             body => vec![("/".to_owned(), body)],
         };
+        // In a JSON Patch, the index `-` appends to a list.
         let always_changes = is_numbered || pending.iter().any(|(path, _)| path.ends_with("/-/"));
         let mut fields = Vec::new();
         while let Some((path, value)) = pending.pop() {
@@ -146,10 +155,11 @@ fn has_fixed_body(bodies: &[FieldWrites]) -> bool {
             .rmatch_indices('/')
             .skip(1)
             .filter_map(|(index, _)| path.get(..=index));
+        let varies = values.get(path) == Some(&None);
+        // The descendants of a path follow it directly in the sorted map.
         let next = values.range(path..).nth(1);
-        values.get(path) == Some(&None)
-            || next.is_some_and(|(next, _)| next.starts_with(path))
-            || ancestors.any(|ancestor| values.contains_key(ancestor))
+        let has_written_descendant = next.is_some_and(|(next, _)| next.starts_with(path));
+        varies || has_written_descendant || ancestors.any(|ancestor| values.contains_key(ancestor))
     };
     bodies.iter().any(|body| {
         !body.always_changes && !body.fields.iter().any(|(path, _)| is_overwritten(path))
@@ -225,7 +235,10 @@ impl Generator for Patch {
             .body(initial_body);
         // Check only once across all shards, and not when the host opens the plugin for validation before the run.
         let is_first = context.shard == 0 && context.label("run-id").is_some();
-        let target = (template.series.clone(), config.name);
+        let target = PatchTarget {
+            series: template.series.clone(),
+            name_prefix: config.name,
+        };
         if is_first {
             BODIES.with_borrow_mut(|bodies| {
                 let bodies = bodies.entry(target.clone()).or_default();
@@ -248,7 +261,7 @@ impl Generator for Patch {
             kperf_sdk::warn!(
                 "{}: the patch body sets the same values in every request and no other patch changes them, so each object is modified only once; \
                  later requests are no-ops (as in kperf); set `placeholder` to vary the patch body",
-                target.0
+                target.series
             );
         }
         while batch.has_room() {

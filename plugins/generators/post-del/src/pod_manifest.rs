@@ -21,8 +21,8 @@ pub(crate) struct PodBody {
 impl PodBody {
     pub(crate) fn new(namespace: &str, names: &NameGenerator, virtual_nodes: bool) -> Self {
         let text = pod(namespace, names, virtual_nodes).to_string();
-        let placeholder_json =
-            |placeholder_json| Value::from(placeholder_json).to_string().replace('"', "");
+        // A placeholder appears in the text with its control characters escaped.
+        let placeholder_json = |placeholder| Value::from(placeholder).to_string().replace('"', "");
         // The user's namespace may contain anything, even these placeholders. It comes between the name and the
         // payload, so the first number placeholder and the last payload placeholder are the real ones.
         let (rest, after) = text
