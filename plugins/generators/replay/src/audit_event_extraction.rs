@@ -45,35 +45,35 @@ pub(crate) struct Events {
 impl Events {
     pub(crate) fn extract(line: &[u8]) -> Self {
         let mut events = Self::default();
-        let may_wrap = match line.strip_prefix(EVENT_PREFIX) {
-            // In an array with one event per line, a comma or a bracket follows the event.
-            Some(rest) => {
-                EVENT_FINDER.find(rest).is_some() || !rest.trim_ascii_end().ends_with(b"}")
-            }
-            // Any JSON in a trace line is a request body.
-            None => {
-                line.trim_ascii_start().starts_with(b"{")
-                    || line.contains(&b'{') && Record::parse(line).is_err()
-            }
-        };
-        if may_wrap {
+        if may_wrap_events(line) {
             events.add_from_text(&String::from_utf8_lossy(line), MAX_DEPTH);
         }
         if events.complete.len() > 1 {
-            // Log shippers store an event twice: as text and parsed. Clients can choose IDs, so an equal ID alone does
-            // not prove a duplicate.
-            let mut seen = BTreeSet::new();
-            events.complete.retain(|event| {
-                let Ok(Some(record)) = Record::parse(event.as_bytes()) else {
-                    return true;
-                };
-                let identity = [record.id, record.verb, record.uri].map(String::from);
-                seen.insert((record.start_ns, record.end_ns, record.is_open, identity))
-            });
+            events.remove_duplicates();
         }
         events
     }
 
+    /// Log shippers store an event twice: as text and parsed. Clients can choose IDs, so an equal ID alone does not prove a
+    /// duplicate.
+    fn remove_duplicates(&mut self) {
+        let mut seen = BTreeSet::new();
+        self.complete.retain(|event| {
+            let Ok(Some(record)) = Record::parse(event.as_bytes()) else {
+                return true;
+            };
+            let identity = [record.id, record.verb, record.uri].map(String::from);
+            seen.insert((record.start_ns, record.end_ns, record.is_open, identity))
+        });
+    }
+
+    /// Searches a text for JSON values, and adds their events. `depth` is the number of nesting levels that remain.
+    ///
+    /// Each pass of the loop takes the next value, and does one of three things:
+    ///
+    /// - It parses a complete value, and continues after it.
+    /// - It enters a truncated record, and continues after the record's opening brace.
+    /// - It skips to the next record, because the text may belong to a body or is damaged.
     fn add_from_text(&mut self, text: &str, depth: u32) {
         if depth == 0 || !text.contains('{') || !may_have_event(text) {
             return;
@@ -82,6 +82,7 @@ impl Events {
         let mut skipped = String::new();
         let mut budget = MAX_PASSES.saturating_mul(text.len());
         let mut is_in_truncated_record = false;
+        // The events before this index belong to earlier records, so later text cannot put them in doubt.
         let mut confirmed = self.complete.len();
         let mut rest = text;
         while budget > 0 && !rest.is_empty() {
@@ -114,6 +115,7 @@ impl Events {
                         if is_in_truncated_record
                             || depth == MAX_DEPTH && matches!(before, "" | "[") =>
                     {
+                        // The column of an error is a byte offset only on the first line.
                         let bytes_parsed = if error.line() == 1 {
                             error.column()
                         } else {
@@ -130,13 +132,17 @@ impl Events {
             }
             let (ambiguous, next) = rest.split_at(next_record(rest, before));
             skipped.push_str(ambiguous);
-            (rest, is_in_truncated_record, confirmed) = (next, false, self.complete.len());
+            rest = next;
+            is_in_truncated_record = false;
+            confirmed = self.complete.len();
         }
         skipped.push_str(rest);
+        // An event may contain several markers, so the most frequent marker estimates the number of skipped events.
         let counts = event_markers().map(|word| skipped.matches(word).count());
         self.truncated += counts.max().unwrap_or_default();
     }
 
+    /// Adds the events of a complete JSON value: the value itself, or the events in its members, items or text.
     fn add_from_value(&mut self, value: &str, depth: u32) {
         if depth == 0 || !may_have_event(value) {
             return;
@@ -172,9 +178,23 @@ impl Events {
     }
 }
 
+/// Returns true if a line may contain events without being exactly one event or a trace line.
+fn may_wrap_events(line: &[u8]) -> bool {
+    match line.strip_prefix(EVENT_PREFIX) {
+        // In an array with one event per line, a comma or a bracket follows the event.
+        Some(rest) => EVENT_FINDER.find(rest).is_some() || !rest.trim_ascii_end().ends_with(b"}"),
+        // Any JSON in a trace line is a request body.
+        None => {
+            line.trim_ascii_start().starts_with(b"{")
+                || line.contains(&b'{') && Record::parse(line).is_err()
+        }
+    }
+}
+
 /// Detects lines whose JSON belongs to a body that was introduced on an earlier line.
 #[derive(Default)]
 pub(crate) struct BodyLineDetector {
+    /// While a body is open, the indentation from which a line belongs to it.
     min_indent: Option<usize>,
     has_seen_line: bool,
 }

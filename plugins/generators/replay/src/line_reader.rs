@@ -1,4 +1,7 @@
 //! Reads a log line by line. If a record contains several events, each is returned separately.
+//!
+//! A record is an entry in a cloud provider's export format, which wraps audit events. To blank a line is to return it empty;
+//! see `LineReader::required_word`.
 
 use std::{io::BufRead as _, vec::IntoIter};
 
@@ -66,6 +69,7 @@ impl LineReader {
             std::mem::swap(&mut self.line, &mut self.previous_line);
             self.line.clear();
             if !self.read_line()? {
+                // Restore the log's last line for `last`.
                 std::mem::swap(&mut self.line, &mut self.previous_line);
                 return Ok(None);
             }
@@ -89,8 +93,9 @@ impl LineReader {
         Ok(Some(Line::scan(self.last())))
     }
 
+    /// Returns true if the line is short, lacks the required word, and is not the last line. May refill the file's buffer.
     fn can_blank_line(&mut self) -> bool {
-        // Any byte other than NUL starts another line.
+        // Another line follows if the next byte exists and is not NUL.
         self.line.len() <= MAX_BLANKED_BYTES
             && self
                 .required_word
@@ -153,6 +158,7 @@ impl LineReader {
         counts.into_iter().filter(|(_, count)| *count > 0)
     }
 
+    /// Returns the text of the most recently returned line or event, even after the end of the log.
     pub(crate) fn last(&self) -> &[u8] {
         self.event.as_ref().map_or(&self.line, String::as_bytes)
     }

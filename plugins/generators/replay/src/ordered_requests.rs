@@ -24,9 +24,11 @@ use crate::{
 /// Maximum number of request shapes declared at the start. The host accepts 12,500 templates; the remainder is for
 /// shapes that appear later, and for the request that fetches the resource version.
 pub(crate) const MAX_SHAPES: usize = 9_900;
-/// Size of the read-ahead buffer: the maximum number of requests, and the maximum size of their bodies in bytes. If
-/// lines are further out of order, some requests are sent later than recorded.
-const MAX_READ_AHEAD: (usize, usize) = (100_000, 64 << 20);
+/// Size of the read-ahead buffer. If lines are further out of order, some requests are sent later than recorded.
+const MAX_READ_AHEAD: ReadAhead = ReadAhead {
+    requests: 100_000,
+    body_bytes: 64 << 20,
+};
 /// Number of lines to read before the first request, provided they contain any requests: a long log must not delay the
 /// start.
 const INITIAL_LINES: u64 = 200_000;
@@ -37,9 +39,17 @@ const PREDATES_LOG_NS: u64 = 10_000_000_000;
 /// Lines that are further out of order than this cause a warning. Only watches take longer than a minute.
 const OUT_OF_ORDER_THRESHOLD: Duration = Duration::from_secs(120);
 
+/// The limits of the read-ahead buffer.
+#[derive(Clone, Copy)]
+struct ReadAhead {
+    requests: usize,
+    body_bytes: usize,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TimedRequest {
     pub(crate) start_ns: u64,
+    /// How long a watch stays open; 0 for other requests.
     pub(crate) hold_ns: u64,
     pub(crate) request: Request,
 }
@@ -125,9 +135,10 @@ pub(crate) struct Log {
     buffer: BinaryHeap<Reverse<BufferedRequest>>,
     /// Total size of the bodies in `buffer`.
     buffered_bytes: usize,
-    max_read_ahead: (usize, usize),
+    max_read_ahead: ReadAhead,
     stats: LogStats,
     is_fully_read: bool,
+    /// The time in the log at which the replay starts.
     pub(crate) first_ns: u64,
     /// Start time of the most recently returned request.
     now_ns: u64,
@@ -138,13 +149,14 @@ pub(crate) struct Log {
 
 /// A request in the read-ahead buffer. Requests are ordered by start time, then by their position in the log.
 struct BufferedRequest {
-    sort_key: (u64, u64),
+    start_ns: u64,
+    position: u64,
     request: Request,
 }
 
 impl Ord for BufferedRequest {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        self.sort_key.cmp(&other.sort_key)
+        (self.start_ns, self.position).cmp(&(other.start_ns, other.position))
     }
 }
 
@@ -156,7 +168,7 @@ impl PartialOrd for BufferedRequest {
 
 impl PartialEq for BufferedRequest {
     fn eq(&self, other: &Self) -> bool {
-        self.sort_key == other.sort_key
+        self.cmp(other).is_eq()
     }
 }
 
@@ -170,12 +182,13 @@ impl Log {
 
     /// Opens the log, and reads enough of it for a summary.
     pub(crate) fn open_for_summary(rules: ReplayRules) -> Result<Self, Failure> {
-        Self::with_read_ahead(rules, MAX_READ_AHEAD, 0)
+        let watch_read_ahead_bytes = 0;
+        Self::with_read_ahead(rules, MAX_READ_AHEAD, watch_read_ahead_bytes)
     }
 
     fn with_read_ahead(
         rules: ReplayRules,
-        max_read_ahead: (usize, usize),
+        max_read_ahead: ReadAhead,
         watch_read_ahead_bytes: u64,
     ) -> Result<Self, Failure> {
         let mut log = Self {
@@ -214,23 +227,33 @@ impl Log {
         log.watches.last_ns = log.stats.latest_end_ns;
         // Once the whole log has been read, go one byte further so that the watch scanner also reaches the end.
         let end = log.lines.bytes_read + watch_read_ahead_bytes + u64::from(log.is_fully_read);
-        log.watches.scan(&log.rules, end, u64::MAX)?;
-        let first_request_ns = log.buffer.peek().map(|Reverse(first)| first.sort_key.0);
+        let max_lines = u64::MAX;
+        log.watches.scan(&log.rules, end, max_lines)?;
+        log.first_ns = log.replay_start_ns();
+        log.now_ns = log.first_ns;
+        Ok(log)
+    }
+
+    /// Returns the time in the log at which the replay starts: that of its first request or watch. A watch that predates the
+    /// log counts as starting with the log, so that the replay does not begin with minutes of only watches.
+    fn replay_start_ns(&self) -> u64 {
+        let first_request_ns = self.buffer.peek().map(|Reverse(first)| first.start_ns);
         let log_start_ns = first_request_ns
             .into_iter()
-            .chain(log.stats.first_unselected_ns)
+            .chain(self.stats.first_unselected_ns)
             .min();
         let since_ns = log_start_ns.map_or(0, |start_ns| start_ns.saturating_sub(PREDATES_LOG_NS));
         // Watches that predate the log start with the log, even if the first selected request is much later.
-        let has_earlier_watch = log
+        let has_earlier_watch = self
             .watches
             .first_since(0)
             .is_some_and(|start_ns| start_ns < since_ns);
         let earlier_watch_ns = log_start_ns.filter(|_| has_earlier_watch);
         // In Cloud Logging, watches that predate the log have the start time 0. They start at the log's earliest entry.
-        let has_unknown_start = log.watches.first_since(since_ns) == Some(0);
-        let assumed_watch_start_ns = log.stats.gke_since_ns.filter(|_| has_unknown_start);
-        let first_watch_ns = log
+        let has_unknown_start = self.watches.first_since(since_ns) == Some(0);
+        let assumed_watch_start_ns = self.stats.gke_since_ns.filter(|_| has_unknown_start);
+        // Skip those watches here, because 0 is not their real start.
+        let first_watch_ns = self
             .watches
             .first_since(since_ns + u64::from(assumed_watch_start_ns.is_some()));
         let candidates = [
@@ -241,9 +264,7 @@ impl Log {
         ]
         .into_iter()
         .flatten();
-        log.first_ns = candidates.min().unwrap_or(log.stats.latest_end_ns);
-        log.now_ns = log.first_ns;
-        Ok(log)
+        candidates.min().unwrap_or(self.stats.latest_end_ns)
     }
 
     /// Returns true if the whole log has been read.
@@ -281,12 +302,16 @@ impl Log {
     }
 
     fn can_read_ahead(&self) -> bool {
-        let (requests, bytes) = self.max_read_ahead;
-        !self.is_fully_read && self.buffer.len() < requests && self.buffered_bytes < bytes
+        let limit = self.max_read_ahead;
+        !self.is_fully_read
+            && self.buffer.len() < limit.requests
+            && self.buffered_bytes < limit.body_bytes
     }
 
     /// Returns the next request, or `None` at the end.
     pub(crate) fn next(&mut self) -> Result<Option<TimedRequest>, Failure> {
+        // Replace the request that this call returns: read until one more is buffered. Only an empty buffer lifts the limit on
+        // the lines.
         let (previous_requests, mut lines) = (self.stats.requests, 0);
         while self.can_read_ahead()
             && (self.buffer.is_empty()
@@ -299,7 +324,7 @@ impl Log {
         let buffered = self
             .buffer
             .peek()
-            .map(|Reverse(buffered)| buffered.sort_key.0);
+            .map(|Reverse(buffered)| buffered.start_ns);
         let watch = self.watches.first_since(0);
         if watch.is_some_and(|watch| buffered.is_none_or(|buffered| watch <= buffered)) {
             self.returned_watches += 1;
@@ -309,9 +334,9 @@ impl Log {
         }
         Ok(self.buffer.pop().map(|Reverse(buffered)| {
             self.buffered_bytes -= buffered.request.body.len();
-            self.now_ns = self.now_ns.max(buffered.sort_key.0);
+            self.now_ns = self.now_ns.max(buffered.start_ns);
             TimedRequest {
-                start_ns: buffered.sort_key.0,
+                start_ns: buffered.start_ns,
                 hold_ns: 0,
                 request: buffered.request,
             }
@@ -344,13 +369,16 @@ impl Log {
         match self.rules.build_request(&mut record) {
             Err(_) if !self.rules.selects(&record) => self.stats.add_unselected(&record),
             Err(reason) => self.stats.count_skipped(reason),
+            // The watch scanner supplies the watches.
             Ok(_) if record.verb == "watch" => self.stats.watches += 1,
             Ok(request) => {
                 self.stats.add_request(record.start_ns);
-                let sort_key = (record.start_ns, self.stats.requests);
                 self.buffered_bytes += request.body.len();
-                self.buffer
-                    .push(Reverse(BufferedRequest { sort_key, request }));
+                self.buffer.push(Reverse(BufferedRequest {
+                    start_ns: record.start_ns,
+                    position: self.stats.requests,
+                    request,
+                }));
             }
         }
         Ok(())

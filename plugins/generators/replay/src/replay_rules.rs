@@ -54,6 +54,7 @@ impl ReplayRules {
             && let Some(line) = lines.next()?
         {
             if let Ok(Some(mut record)) = line.into_record() {
+                // Building a request marks the patterns that it uses.
                 self.build_request(&mut record).ok();
             }
         }

@@ -1,5 +1,8 @@
 //! Declares the request templates of a replay, and finds the template of each request.
 //!
+//! A template is declared for each shape: the method, the masked path and the other properties that the requests of a series
+//! share. Shapes that appear only later in a long log use a fallback template for their verb.
+//!
 //! The host reports results by user through the template hint `user`, so each reported user has its own templates.
 //! Expected statuses also belong to a template, so a request with a recorded error uses a copy of its template. The copy
 //! has the same series.
@@ -19,7 +22,7 @@ use crate::{
 
 /// Maximum number of users that are reported individually. A cluster has one user per node.
 const MAX_REPORTED_USERS: usize = 50;
-/// The number of templates that the users of a long log get in total, unless the configuration names them. Each of
+/// The limit on the templates of all users of a long log. Users that the configuration names may exceed it. Each of
 /// these users needs a template for every request type, and each template costs the host several KiB.
 const MAX_USER_TEMPLATES: usize = 2_000;
 /// The number of copies that expect an error. With [`MAX_SHAPES`], it stays below the host's limit on templates.
@@ -105,14 +108,25 @@ impl TemplateTable {
                 .shared
                 .insert(shape.clone(), add(template(shape, user)));
         }
-        if rules.impersonate {
-            return Ok(table);
+        if !rules.impersonate {
+            table.declare_user_shapes(log, &shapes, users, add);
         }
+        Ok(table)
+    }
+
+    /// Gives each of the `users` its own templates, as far as the limits allow. The other users keep the shared templates.
+    fn declare_user_shapes<'a>(
+        &mut self,
+        log: &Log,
+        shapes: &'a [RequestShape],
+        users: Vec<(&str, BTreeSet<&'a RequestShape>)>,
+        mut add: impl FnMut(Template) -> TemplateId,
+    ) {
         let mut capacity = MAX_SHAPES.saturating_sub(shapes.len());
         for (user, mut own_shapes) in users {
             if !log.is_fully_read() {
-                let is_named = rules.users.named_users().any(|named| named == user);
-                if !is_named && (table.by_user.len() + 1) * shapes.len() > MAX_USER_TEMPLATES {
+                let is_named = log.rules.users.named_users().any(|named| named == user);
+                if !is_named && (self.by_user.len() + 1) * shapes.len() > MAX_USER_TEMPLATES {
                     continue;
                 }
                 // Any user may send any kind of request later.
@@ -125,9 +139,8 @@ impl TemplateTable {
             let ids = own_shapes
                 .into_iter()
                 .map(|shape| (shape.clone(), add(template(shape, Some(user)))));
-            table.by_user.insert(user.to_owned(), ids.collect());
+            self.by_user.insert(user.to_owned(), ids.collect());
         }
-        Ok(table)
     }
 
     pub(crate) fn find(&self, request: &Request) -> Option<TemplateId> {

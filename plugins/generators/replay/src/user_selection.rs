@@ -89,13 +89,15 @@ impl<'a> UnmatchedPatterns<'a> {
     pub(crate) fn observe(&mut self, user: &str, skip_reason: Option<SkipReason>) {
         let selection = self.selection;
         self.patterns.retain(|&(key, pattern), reason| {
-            if !matches(pattern, user) || key == SCALE_KEY && !selection.contains(user) {
+            let scales_unselected_user = || key == SCALE_KEY && !selection.contains(user);
+            if !matches(pattern, user) || scales_unselected_user() {
                 return true;
             }
             // Prefer the reason that a setting can remove.
             if *reason != Some(WRITES) {
                 *reason = skip_reason;
             }
+            // An exclusion is matched by any request. Other patterns remain until a replayable request matches.
             key != EXCLUDE_KEY && skip_reason.is_some()
         });
     }

@@ -16,6 +16,8 @@ use crate::{
 pub(crate) const WATCH_READ_AHEAD_BYTES: u64 = 512 << 20;
 /// Maximum number of watches in memory; each takes about half a kilobyte.
 const MAX_PENDING_WATCHES: usize = 100_000;
+/// The start time in the record of a Cloud Logging entry that ends a watch.
+const UNKNOWN_START_NS: u64 = 0;
 
 /// The start time of a watch, and an ID that distinguishes watches with the same start time.
 type Key = (u64, String);
@@ -102,16 +104,7 @@ impl WatchScanner {
                 id => id.to_owned(),
             };
             if record.is_gke {
-                // Each of a watch's two entries has only its own timestamp. In a newest-first log, the end comes first.
-                if !record.is_open {
-                    record.start_ns = self.starts_ns.remove(&id).unwrap_or(record.start_ns);
-                } else if let Some(ended) = self.pending.remove(&(0, id.clone()))
-                    && let WatchEnd::At(end_ns) = ended.end
-                {
-                    (record.end_ns, record.is_open) = (end_ns, false);
-                } else {
-                    self.starts_ns.insert(id.clone(), record.start_ns);
-                }
+                Self::pair_gke_entries(&mut self.starts_ns, &mut self.pending, &mut record, &id);
             }
             let key = (record.start_ns, id);
             let end = if record.is_open {
@@ -119,6 +112,7 @@ impl WatchScanner {
             } else {
                 WatchEnd::At(record.end_ns)
             };
+            // The end of a watch replaces its pending start, but must not repeat a watch that was already sent.
             let is_duplicate = match end {
                 WatchEnd::At(_) => self.sent.remove(&key),
                 WatchEnd::Open(_) => self.sent.contains(&key) || self.pending.contains_key(&key),
@@ -131,6 +125,25 @@ impl WatchScanner {
             }
         }
         Ok(())
+    }
+
+    /// Completes a Cloud Logging entry with the time of the watch's other entry. Each of the two entries has only its own
+    /// timestamp. In a newest-first log, the end comes first, and is pending without a start time.
+    fn pair_gke_entries(
+        starts_ns: &mut BTreeMap<String, u64>,
+        pending: &mut BTreeMap<Key, Watch>,
+        record: &mut Record<'_>,
+        id: &str,
+    ) {
+        if !record.is_open {
+            record.start_ns = starts_ns.remove(id).unwrap_or(record.start_ns);
+        } else if let Some(ended) = pending.remove(&(UNKNOWN_START_NS, id.to_owned()))
+            && let WatchEnd::At(end_ns) = ended.end
+        {
+            (record.end_ns, record.is_open) = (end_ns, false);
+        } else {
+            starts_ns.insert(id.to_owned(), record.start_ns);
+        }
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -15,7 +15,16 @@ fn rules(log: &str) -> ReplayRules {
 fn newest_first_log_is_sorted_or_rejected_if_too_long() {
     let lines = (0..20).rev().map(|n| format!("{n}00 GET /readyz\n"));
     kperf_sdk::testing::file("log", lines.collect::<String>());
-    let open = |max_requests| Log::with_read_ahead(rules("log"), (max_requests, 1 << 20), 0);
+    let open = |max_requests| {
+        Log::with_read_ahead(
+            rules("log"),
+            ReadAhead {
+                requests: max_requests,
+                body_bytes: 1 << 20,
+            },
+            0,
+        )
+    };
     let summary = open(30).unwrap().summary();
     assert_eq!(summary, "log: 20 requests in 1900.0 s (watches: 0)");
     let error = open(10).err().unwrap().message;
@@ -30,7 +39,15 @@ fn streams_log_longer_than_read_ahead_buffer() {
         _ => format!("{n} POST /api/v1/pods\n"),
     };
     kperf_sdk::testing::file("long.txt", (0..10_000).map(line).collect::<String>());
-    let mut log = Log::with_read_ahead(rules("long.txt"), (3, 1 << 20), 0).unwrap();
+    let mut log = Log::with_read_ahead(
+        rules("long.txt"),
+        ReadAhead {
+            requests: 3,
+            body_bytes: 1 << 20,
+        },
+        0,
+    )
+    .unwrap();
     assert!(!log.is_fully_read());
     assert!(log.summary().contains("3 requests in its first"));
     let mut times = Vec::new();
