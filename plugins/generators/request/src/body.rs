@@ -1,4 +1,7 @@
 //! Reads and compiles the body of a request.
+//!
+//! A captured variable holds a value from the response to an earlier step of a workflow. Its slot is its index among the
+//! captured variables.
 
 use std::{collections::BTreeMap, io::Read as _};
 
@@ -194,7 +197,12 @@ impl Body {
                 if created_by.is_none_or(|step| iteration.created.get(step) == Some(&true)) {
                     let unlabelled = out.split_off(start);
                     // A body that is not an object is sent unchanged, for the server to reject.
-                    if label.render(&unlabelled, 0, iteration, out).is_err() {
+                    // The slot only identifies a variable in the error, which is discarded.
+                    let unused_slot = 0;
+                    if label
+                        .render(&unlabelled, unused_slot, iteration, out)
+                        .is_err()
+                    {
                         out.truncate(start);
                         out.extend_from_slice(&unlabelled);
                     }

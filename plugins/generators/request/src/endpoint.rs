@@ -138,13 +138,11 @@ impl<'a> Endpoint<'a> {
         };
         let misplaced = selectors::misplaced_key_warning(object);
         let is_named = object.pointer("/metadata/name").is_some();
-        let object = (is_named
-            && !on_collection
-            && config
-                .subresource
-                .as_ref()
-                .is_none_or(|name| name == "status"))
-        .then(|| object.clone());
+        let is_object_or_status = config
+            .subresource
+            .as_ref()
+            .is_none_or(|name| name == "status");
+        let object = (is_named && !on_collection && is_object_or_status).then(|| object.clone());
         let (method, sends_manifest) = match verb {
             Verb::Get | Verb::List => ("GET", false),
             Verb::Create => ("POST", true),
@@ -210,6 +208,7 @@ fn object_url<'a>(object: &Value, needs_name: bool, scope: &'a Scope) -> Result<
     let api_version = constant_field(object, "apiVersion", scope)?;
     let kind = constant_field(object, "kind", scope)?;
     let mut url = Url::new(scope);
+    // Appends `name` to the path. An error is reported at the manifest's `key`.
     let mut push =
         |key: &str, name: &str| url.push_name(name).map_err(|message| invalid(key, message));
     let prefix = match api_version.split_once('/') {

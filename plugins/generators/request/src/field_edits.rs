@@ -1,4 +1,7 @@
 //! The key `set`: changes fields while a captured object is copied into a request.
+//!
+//! The edits form a tree with one level for each segment of their JSON pointers. The object is copied as bytes, without
+//! being deserialised.
 
 use kperf_formats::json_pointer::Segment;
 use serde_json::Value;
@@ -83,6 +86,7 @@ impl Edit {
         let is_array = match json {
             [b'[', ..] => true,
             [b'{', ..] => false,
+            // A missing value becomes an array if an edit appends or selects an element, and otherwise an object.
             b"null" => edits
                 .iter()
                 .any(|child| child.segment.token == "-" || child.segment.selector.is_some()),
@@ -90,14 +94,15 @@ impl Edit {
         };
         let json = if json == b"null" { &[] } else { json };
         let mut pending: Vec<&ChildEdit> = edits.iter().collect();
+        // The children of an object are its keys and values in turn.
         let mut children = children(json);
-        let mut length = 0;
+        let mut index = 0;
         out.push(if is_array { b'[' } else { b'{' });
         while let Some(mut value) = children.next() {
             let position = if is_array {
                 pending
                     .iter()
-                    .position(|child| child.matches_element(length, value))
+                    .position(|child| child.matches_element(index, value))
             } else {
                 let key = value;
                 out.extend_from_slice(key);
@@ -115,14 +120,15 @@ impl Edit {
             }
             if is_array && position.is_some() {
                 // An index and a selector may refer to the same element.
-                for child in pending.extract_if(.., |child| child.matches_element(length, value)) {
+                for child in pending.extract_if(.., |child| child.matches_element(index, value)) {
                     let edited = out.split_off(start);
                     child.edit.render(&edited, slot, iteration, out)?;
                 }
             }
             out.push(b',');
-            length += 1;
+            index += 1;
         }
+        // The remaining edits matched nothing, so they add a member or, with `-`, an element.
         for child in pending {
             if !is_array {
                 out.extend_from_slice(child.key.as_bytes());

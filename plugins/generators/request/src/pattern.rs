@@ -1,4 +1,8 @@
 //! Precompiled text with variables: a path, a header value or a body.
+//!
+//! An iteration is one execution of a request, or of all steps of a workflow. Padding is filler text of a given length.
+//! A captured variable holds a value from the response to an earlier step of a workflow. Its slot is its index among the
+//! captured variables.
 
 use kperf_sdk::generator::Part as _;
 use kperf_variables::{derive_seed, padding};
@@ -22,7 +26,12 @@ enum Segment {
 pub(crate) enum Generated {
     Index,
     Unique,
-    Random { min: u64, count: u64, position: u64 },
+    /// One of `count` numbers from `min` upwards. `position` distinguishes the uses of `$random` in an iteration.
+    Random {
+        min: u64,
+        count: u64,
+        position: u64,
+    },
 }
 
 /// How a captured value is written.
@@ -138,6 +147,7 @@ impl Pattern {
     pub(crate) fn digest(&self, iteration: &Iteration<'_>) -> u64 {
         let add = |digest: u64, segment: &Segment| match segment {
             Segment::Bytes(_) | Segment::Padding(_) => digest,
+            // Hashing the digest first makes the result depend on the order of the values.
             Segment::Generated(generated) => derive_seed(digest, "") ^ generated.number(iteration),
             Segment::Captured(slot, _) => {
                 let json = iteration.get(*slot).unwrap_or_default();
@@ -234,6 +244,7 @@ impl Pattern {
                 Segment::Bytes(bytes) => out.extend_from_slice(bytes),
                 Segment::Generated(generated) => generated.write(iteration, out),
                 Segment::Padding(bytes) => {
+                    // Each padding in a body gets its own seed.
                     let seed = iteration.seeds.object ^ ((position as u64) << 40);
                     for part in padding::parts(*bytes, seed) {
                         out.extend_from_slice(part.as_bytes());

@@ -1,4 +1,7 @@
 //! Compiles one request to a template and patterns, and renders it.
+//!
+//! The template has the constant parts of the request, and the host receives it once. A [`Pattern`] is a path, header
+//! value or body that is rendered for each iteration.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +46,8 @@ enum PaddingSeed {
 }
 
 impl PaddingSeed {
-    fn select(method: &str, path: &Pattern, body: Option<&mut Body>) -> Self {
+    /// Chooses the seed. If the padding is the same in every request, it is also rendered into `body` now.
+    fn resolve(method: &str, path: &Pattern, body: Option<&mut Body>) -> Self {
         let seed = match method {
             "POST" => Self::Iteration,
             _ if path.as_constant().is_none() => Self::Path,
@@ -61,13 +65,14 @@ impl PaddingSeed {
 /// Reused for every request. A request is rendered here first, so that it is never added to a batch in part.
 #[derive(Default)]
 pub(crate) struct Buffers {
+    /// The path, the body and the header values, in this order.
     pub(crate) text: Vec<u8>,
     /// The end of each header value in `text`.
     header_ends: Vec<usize>,
 }
 
 impl Request {
-    /// `set` is that of a step. `declare` completes the template and adds it.
+    /// `set` is the key `set` of a workflow step. `declare` completes the template and adds it.
     pub(crate) fn compile(
         config: &RequestConfig,
         set: Option<&BTreeMap<String, Value>>,
@@ -101,7 +106,7 @@ impl Request {
         }
         let compiled = compile_body(body, set, (&method, &path), is_json, scope)?;
         let (mut body, creation) = compiled.unzip();
-        let padding = PaddingSeed::select(&method, &path, body.as_mut());
+        let padding = PaddingSeed::resolve(&method, &path, body.as_mut());
         let creation = creation.flatten().filter(|_| !is_dry_run);
         let name = match &config.name {
             Some(name) => validate_name(name).map(|()| name.clone())?,
@@ -187,7 +192,7 @@ impl Request {
                 text,
             )?;
         }
-        let mut start = text.len();
+        let body_end = text.len();
         for (name, value) in &self.headers {
             let offset = text.len();
             value.render(iteration, text)?;
@@ -201,7 +206,10 @@ impl Request {
         }
         let part = |start: usize, end: usize| text.get(start..end).unwrap_or_default();
         let request = batch.request(self.template).tag(tag);
-        let mut request = request.path(part(0, path_end)).body(part(path_end, start));
+        let mut request = request
+            .path(part(0, path_end))
+            .body(part(path_end, body_end));
+        let mut start = body_end;
         for ((name, _), &end) in self.headers.iter().zip(header_ends.iter()) {
             request = request.header(name, part(start, end));
             start = end;
@@ -329,7 +337,7 @@ fn compile_body(
     let creation = Creation::new(path, object, scope).filter(|_| can_label && method == "POST");
     // An update replaces the labels. Labelling any other object would adopt it, and cleanup would delete it.
     let created_by = run_label::creating_step(path, scope).filter(|_| can_label && method == "PUT");
-    // Other text is sent byte for byte.
+    // JSON text is replaced with its parsed value only to insert variables or the label. Other text is sent byte for byte.
     let has_variables = document
         .value
         .as_str()
@@ -337,6 +345,7 @@ fn compile_body(
     let mut document = parsed
         .filter(|_| has_variables || creation.is_some())
         .unwrap_or(document);
+    // If the label cannot be written into the document now, it is added to each rendered body.
     let lacks_label = creation.is_some() && !run_label::insert(&mut document);
     let mut body = match set {
         Some(set) => {

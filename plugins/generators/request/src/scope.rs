@@ -1,4 +1,7 @@
 //! Resolves the variables in a string.
+//!
+//! A captured variable holds a value from the response to an earlier step of a workflow. Its slot is its index among the
+//! captured variables.
 
 use std::collections::BTreeMap;
 
@@ -191,6 +194,7 @@ impl Scope {
             .unwrap_or_default()
     }
 
+    /// If `on_error` returns `Ok`, an invalid reference stays in the result as literal text.
     fn resolve_with(
         &self,
         text: &str,
@@ -198,6 +202,7 @@ impl Scope {
         on_error: impl Fn(String) -> Result<(), String>,
     ) -> Result<Vec<Piece>, String> {
         let mut pieces = Vec::new();
+        // The position distinguishes the uses of `$random`, so that each has its own value.
         let mut position = first_position(origin, text);
         for token in self.tokens(text) {
             position = position.wrapping_add(1);

@@ -13,9 +13,12 @@ pub(crate) fn list_warning(metadata: &Value, config: &RequestConfig) -> Option<S
     let has_selector = ["labelSelector", "fieldSelector"]
         .iter()
         .any(|key| config.query.contains_key(*key));
+    if is_shared(metadata, config) {
+        return None;
+    }
     let key = ["labels", "name"]
         .into_iter()
-        .find(|key| !is_shared(metadata, config) && !metadata[key].is_null())?;
+        .find(|key| !metadata[key].is_null())?;
     (!has_selector).then(|| {
         format!(
             "`list` ignores the manifest's `metadata.{key}`; remove the key, or set `labelSelector` or `fieldSelector` in `query`"
@@ -51,8 +54,8 @@ pub(crate) fn misplaced_key_warning(manifest: &Value) -> Option<String> {
 }
 
 /// Appends selectors for the labels and the name in `metadata`. A selector in `query` takes precedence, so that the
-/// manifest from which a load creates many objects can also delete them. Returns a warning if the selector replaces
-/// a key of any other manifest.
+/// manifest from which a load creates many objects can also delete them. Returns a warning if `query` overrides the
+/// labels or the name, unless the manifest [is shared](is_shared) with other requests.
 pub(crate) fn push(
     url: &mut Url<'_>,
     metadata: &Value,

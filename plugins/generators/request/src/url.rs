@@ -41,7 +41,7 @@ impl<'a> Url<'a> {
             url.push("/", segment, Encoding::Url, Encoding::PathSegment)?;
         }
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-            let separator = url.query_separator();
+            let separator = url.next_query_separator();
             url.push(
                 separator,
                 parameter,
@@ -62,9 +62,10 @@ impl<'a> Url<'a> {
     }
 
     pub(crate) fn push_parameter(&mut self, name: &str, value: &str) -> Result<(), String> {
-        let separator = self.query_separator();
+        let separator = self.next_query_separator();
         let encoding = Encoding::QueryComponent;
         self.push(separator, &name.replace('$', "$$"), encoding, encoding)?;
+        // A variable keeps the text that the user wrote, such as `1e3`, but a typed parameter needs the parsed value.
         let parsed = self
             .scope
             .single_reference(value)
@@ -79,7 +80,8 @@ impl<'a> Url<'a> {
         self.push("=", integer.unwrap_or(value), encoding, encoding)
     }
 
-    fn query_separator(&mut self) -> &'static str {
+    /// Returns `?` on the first call, and `&` afterwards.
+    fn next_query_separator(&mut self) -> &'static str {
         if std::mem::replace(&mut self.has_query, true) {
             "&"
         } else {
@@ -87,6 +89,7 @@ impl<'a> Url<'a> {
         }
     }
 
+    /// `literal` encodes the text that the user wrote, and `value` encodes the values of variables.
     fn push(
         &mut self,
         separator: &str,

@@ -1,4 +1,8 @@
 //! Runs the steps of a workflow: decides after each response which request follows.
+//!
+//! An iteration is one execution of all steps. Its tag identifies it in the outcomes that the host reports.
+//! A captured variable holds a value from the response to an earlier step of a workflow. Its slot is its index among the
+//! captured variables.
 
 mod step;
 
@@ -169,6 +173,7 @@ impl Workflow {
         let step = self.steps.get(position).ok_or("unknown step")?;
         let name = &step.name;
         let status = match (outcome.failure, outcome.status) {
+            // The failure class `http` is an unexpected status, which the step may retry.
             (None | Some("http"), Some(status)) => status,
             (class, _) => return Err(format!("{name}: {}", class.unwrap_or("no response"))),
         };
@@ -176,8 +181,9 @@ impl Workflow {
         if let Some(created) = state.created.get_mut(position) {
             *created |= status == 201;
         }
-        let retry = step.retry.as_ref();
-        let retry = if let Some(retry) = retry.filter(|retry| retry.matches(status)) {
+        // The status or a failed check selects the retry. Every other case returns.
+        let configured = step.retry.as_ref();
+        let retry = if let Some(retry) = configured.filter(|retry| retry.matches(status)) {
             retry
         } else if !outcome.is_success() {
             return Err(format!("{name}: HTTP {status}"));
@@ -197,7 +203,9 @@ impl Workflow {
                 return Ok(self.steps.get(position + 1).map(|next| (next, step.think)));
             };
             let reason = || format!("{name}: {}", failed.failure_reason(&iteration));
-            retry.filter(|retry| retry.on_check).ok_or_else(reason)?
+            configured
+                .filter(|retry| retry.on_check)
+                .ok_or_else(reason)?
         };
         match state.retries.get_mut(position) {
             Some(retries) if *retries < retry.max => *retries += 1,

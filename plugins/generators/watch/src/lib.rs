@@ -18,9 +18,10 @@ const MAX_WATCH_DURATION: Duration = Duration::from_secs(24 * 3600);
 
 struct Watch {
     template: TemplateId,
-    /// The template of the initial watches, if it differs from that of later ones, and how many of them have yet to
-    /// start.
-    resumed: (TemplateId, u32),
+    /// The template with the configured `resourceVersion`.
+    resumed_template: TemplateId,
+    /// Number of watches that have yet to start with `resumed_template`. They start before all others.
+    resumed_remaining: u32,
     /// Number of watches that have yet to start; `None` means unlimited.
     remaining: Option<u32>,
 }
@@ -72,24 +73,22 @@ impl Generator for Watch {
             }
             templates.add(with_read_rate_limit(watch, config.bytes_per_second))
         };
+        // With `resumed`, only the first watches have the `resourceVersion`. Without it, all watches do.
         let later = (config.resumed > 0).then(|| add(&query));
         query.set("resourceVersion", version);
         let first = add(&query);
         Ok(Self {
             template: later.unwrap_or(first),
-            resumed: (
-                first,
-                share(config.resumed).min(remaining.unwrap_or(u32::MAX)),
-            ),
+            resumed_template: first,
+            resumed_remaining: share(config.resumed).min(remaining.unwrap_or(u32::MAX)),
             remaining,
         })
     }
 
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
-        let (first, resumed) = &mut self.resumed;
-        while *resumed > 0 && batch.has_room() {
-            batch.request(*first);
-            *resumed -= 1;
+        while self.resumed_remaining > 0 && batch.has_room() {
+            batch.request(self.resumed_template);
+            self.resumed_remaining -= 1;
             self.remaining = self.remaining.map(|remaining| remaining - 1);
         }
         let Some(remaining) = &mut self.remaining else {

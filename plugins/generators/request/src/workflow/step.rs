@@ -1,4 +1,7 @@
 //! Compiles one request of a workflow, with its captures, checks and retries.
+//!
+//! A selector says what to capture from a response: a JSON pointer, `""` for the whole body, or `header:NAME`. The slot
+//! of a captured variable is its index among the captured variables of the workflow.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -76,6 +79,7 @@ impl Step {
                 format!("an earlier step is also named `{name}`"),
             ));
         }
+        // Record the path of the created object, so that an update of it in a later step keeps the run label.
         let (creation, step) = (request.creation.as_ref(), earlier.len());
         if let Some(path) = creation.and_then(|creation| creation.object_path()) {
             scope.created.insert(path, step);
