@@ -10,10 +10,15 @@ const MAX_WIDTH: usize = 1_000_000;
 
 #[derive(Clone, Copy, Default)]
 struct FormatSpec {
+    /// `-`: pad on the right.
     minus: bool,
+    /// `+`: always print a sign; with `%q`, escape non-ASCII characters.
     plus: bool,
+    /// `#`: the alternative format, such as `0x` before a hexadecimal number.
     sharp: bool,
+    /// A space instead of a plus sign, or between the bytes of `%x`.
     space: bool,
+    /// `0`: pad with zeros.
     zero: bool,
     width: Option<usize>,
     precision: Option<usize>,
@@ -230,80 +235,72 @@ impl Formatter {
     }
 
     fn number(&mut self, value: &Value, verb: char, spec: FormatSpec) -> Result<(), String> {
-        if let Some(number) = integer(value) {
-            let (radix, prefix) = match verb {
-                'v' | 'd' => (10, ""),
-                'b' => (2, "0b"),
-                'o' => (8, "0"),
-                'O' => (8, "0o"),
-                'x' => (16, "0x"),
-                'X' => (16, "0X"),
-                'c' => {
-                    let character = u32::try_from(number).ok().and_then(char::from_u32);
-                    let text = character.unwrap_or(char::REPLACEMENT_CHARACTER).to_string();
-                    self.pad(&text, spec);
-                    return Ok(());
-                }
-                'q' => {
-                    let character = u32::try_from(number).ok().and_then(char::from_u32);
-                    let character = character.unwrap_or(char::REPLACEMENT_CHARACTER);
-                    let text = quote(&character.to_string(), spec.plus);
-                    let inner = text.trim_matches('"').replace("\\\"", "\"");
-                    let inner = match character {
-                        '\'' => "\\'".to_owned(),
-                        '"' => "\"".to_owned(),
-                        _ => inner,
-                    };
-                    self.pad(&format!("'{inner}'"), spec);
-                    return Ok(());
-                }
-                'U' => {
-                    let text = format!("U+{:04X}", number);
-                    self.pad(&text, spec);
-                    return Ok(());
-                }
-                _ => return self.bad_verb(value, verb),
-            };
-            let prefix = if spec.sharp || verb == 'O' {
-                prefix
-            } else {
-                ""
-            };
-            let mut digits = in_radix(number.unsigned_abs(), radix, verb == 'X');
-            if spec.precision == Some(0) && number == 0 {
-                self.pad(
-                    "",
-                    FormatSpec {
-                        zero: false,
-                        ..spec
-                    },
-                );
+        match integer(value) {
+            Some(number) => self.integer(value, number, verb, spec),
+            None => self.float(value, verb, spec),
+        }
+    }
+
+    /// `number` is `value` as an integer.
+    fn integer(
+        &mut self,
+        value: &Value,
+        number: i128,
+        verb: char,
+        spec: FormatSpec,
+    ) -> Result<(), String> {
+        let (radix, prefix) = match verb {
+            'v' | 'd' => (10, ""),
+            'b' => (2, "0b"),
+            'o' => (8, "0"),
+            'O' => (8, "0o"),
+            'x' => (16, "0x"),
+            'X' => (16, "0X"),
+            'c' => {
+                self.pad(&to_character(number).to_string(), spec);
                 return Ok(());
             }
-            if let Some(precision) = spec.precision {
-                digits = format!("{digits:0>precision$}");
+            'q' => {
+                self.pad(&quote_character(to_character(number), spec.plus), spec);
+                return Ok(());
             }
-            let prefix = if verb == 'o' && digits.starts_with('0') {
-                ""
-            } else {
-                prefix
-            };
-            let zero = spec.zero && spec.precision.is_none();
-            let sign = sign(number < 0, spec);
-            // Go does not count the prefix when padding with zeros.
-            let width = spec.width.unwrap_or(0).saturating_sub(sign.len());
-            if zero && digits.len() < width {
-                digits = format!("{digits:0>width$}");
+            'U' => {
+                self.pad(&format!("U+{number:04X}"), spec);
+                return Ok(());
             }
-            self.pad(
-                &format!("{sign}{prefix}{digits}"),
-                FormatSpec {
-                    zero: false,
-                    ..spec
-                },
-            );
+            _ => return self.bad_verb(value, verb),
+        };
+        let prefix = if spec.sharp || verb == 'O' {
+            prefix
+        } else {
+            ""
+        };
+        let mut digits = in_radix(number.unsigned_abs(), radix, verb == 'X');
+        // As in Go, 0 has no digits at a precision of 0.
+        if spec.precision == Some(0) && number == 0 {
+            self.pad_with_spaces("", spec);
             return Ok(());
         }
+        if let Some(precision) = spec.precision {
+            digits = format!("{digits:0>precision$}");
+        }
+        let prefix = if verb == 'o' && digits.starts_with('0') {
+            ""
+        } else {
+            prefix
+        };
+        let pads_with_zeros = spec.zero && spec.precision.is_none();
+        let sign = sign(number < 0, spec);
+        // Go does not count the prefix when padding with zeros.
+        let width = spec.width.unwrap_or(0).saturating_sub(sign.len());
+        if pads_with_zeros && digits.len() < width {
+            digits = format!("{digits:0>width$}");
+        }
+        self.pad_with_spaces(&format!("{sign}{prefix}{digits}"), spec);
+        Ok(())
+    }
+
+    fn float(&mut self, value: &Value, verb: char, spec: FormatSpec) -> Result<(), String> {
         let Some(number) = float(value).filter(|_| "vgGeEfF".contains(verb)) else {
             return self.bad_verb(value, verb);
         };
@@ -316,14 +313,19 @@ impl Formatter {
         } else {
             format!("{sign}{text}")
         };
+        self.pad_with_spaces(&text, spec);
+        Ok(())
+    }
+
+    /// Ignores the flag `0`, because the zeros of a number belong after its sign.
+    fn pad_with_spaces(&mut self, text: &str, spec: FormatSpec) {
         self.pad(
-            &text,
+            text,
             FormatSpec {
                 zero: false,
                 ..spec
             },
         );
-        Ok(())
     }
 
     fn pad(&mut self, text: &str, spec: FormatSpec) {
@@ -337,6 +339,23 @@ impl Formatter {
             self.out.push_str(text);
         }
     }
+}
+
+fn to_character(code_point: i128) -> char {
+    let character = u32::try_from(code_point).ok().and_then(char::from_u32);
+    character.unwrap_or(char::REPLACEMENT_CHARACTER)
+}
+
+/// Like [`quote`], for one character in single quotes.
+fn quote_character(character: char, ascii: bool) -> String {
+    let text = quote(&character.to_string(), ascii);
+    let inner = text.trim_matches('"').replace("\\\"", "\"");
+    let inner = match character {
+        '\'' => "\\'".to_owned(),
+        '"' => "\"".to_owned(),
+        _ => inner,
+    };
+    format!("'{inner}'")
 }
 
 fn sign(negative: bool, spec: FormatSpec) -> &'static str {

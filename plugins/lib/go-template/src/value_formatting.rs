@@ -100,6 +100,28 @@ fn format_general(negative: bool, digits: &str, exponent: i32, limit: i32) -> St
     text
 }
 
+/// Formats a float like `%g` with `precision` significant digits, of which trailing zeros are dropped.
+fn general_with_precision(value: f64, precision: usize) -> String {
+    let text = format!("{:.*e}", precision - 1, value.abs());
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or(0);
+    let digits = mantissa.replace('.', "");
+    let significant = match digits.trim_end_matches('0') {
+        "" => "0",
+        significant => significant,
+    };
+    let precision = i32::try_from(precision).unwrap_or(i32::MAX);
+    let digit_count = i32::try_from(significant.len()).unwrap_or(i32::MAX);
+    // As in Go's `strconv`, the dropped zeros count towards the limit only if some of them precede the decimal point.
+    let covers_integer_part = digit_count > exponent;
+    let limit = if covers_integer_part {
+        precision.min(digit_count)
+    } else {
+        precision
+    };
+    format_general(value.is_sign_negative(), significant, exponent, limit)
+}
+
 fn exponent_text(exponent: i32, letter: char) -> String {
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("{letter}{sign}{:02}", exponent.unsigned_abs())
@@ -125,33 +147,7 @@ pub(crate) fn float(value: f64, verb: char, precision: Option<usize>) -> String 
             let (negative, digits, exponent) = decompose(value);
             format_general(negative, &digits, exponent, 6)
         }
-        (_, Some(precision)) => {
-            let precision = precision.max(1);
-            let text = format!("{:.*e}", precision - 1, value.abs());
-            let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-            let digits = mantissa.replace('.', "");
-            let significant = digits.trim_end_matches('0');
-            let significant = if significant.is_empty() {
-                "0"
-            } else {
-                significant
-            };
-            let limit = i32::try_from(precision).unwrap_or(i32::MAX);
-            let limit = if limit > i32::try_from(significant.len()).unwrap_or(i32::MAX)
-                && significant.len()
-                    >= 1_usize.saturating_add_signed(exponent.parse::<isize>().unwrap_or(0))
-            {
-                i32::try_from(significant.len()).unwrap_or(limit)
-            } else {
-                limit
-            };
-            format_general(
-                value.is_sign_negative(),
-                significant,
-                exponent.parse().unwrap_or(0),
-                limit,
-            )
-        }
+        (_, Some(precision)) => general_with_precision(value, precision.max(1)),
     };
     if verb.is_ascii_uppercase() {
         return text.to_ascii_uppercase();

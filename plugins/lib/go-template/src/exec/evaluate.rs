@@ -173,15 +173,7 @@ impl<'t, 'd> Interpreter<'t, 'd> {
             .check(name, count)
             .map_err(|message| OffsetError::new(offset, message))?;
         if registered.is_none() && matches!(name, "and" | "or") {
-            let mut value = None;
-            for argument in arguments {
-                let item = self.operand(argument)?;
-                if is_true(item.value()) == (name == "or") {
-                    return Ok(item);
-                }
-                value = Some(item);
-            }
-            return Ok(piped.or(value).unwrap_or_else(|| Item::owned(Value::Null)));
+            return self.short_circuit(name, arguments, piped);
         }
         let mut items = Vec::with_capacity(count);
         for argument in arguments {
@@ -219,6 +211,26 @@ impl<'t, 'd> Interpreter<'t, 'd> {
         Ok(Item::owned(value))
     }
 
+    /// Evaluates `and` or `or`. Returns the first false argument of `and`, the first true argument of `or`, or else the last
+    /// argument.
+    fn short_circuit(
+        &mut self,
+        name: &str,
+        arguments: &'t [Operand],
+        piped: Option<Item<'d>>,
+    ) -> Result<Item<'d>> {
+        let stops_at_true = name == "or";
+        let mut last = None;
+        for argument in arguments {
+            let item = self.operand(argument)?;
+            if is_true(item.value()) == stops_at_true {
+                return Ok(item);
+            }
+            last = Some(item);
+        }
+        Ok(piped.or(last).unwrap_or_else(|| Item::owned(Value::Null)))
+    }
+
     fn dot(&self) -> Item<'d> {
         let dot = self.variable(DOT).cloned();
         dot.unwrap_or_else(|| Item::owned(Value::Null))
@@ -249,7 +261,8 @@ impl<'t, 'd> Interpreter<'t, 'd> {
     }
 }
 
-/// Returns the number of steps charged for creating a value.
+/// Returns the number of steps charged for creating a value: one for every 16 bytes of text, 2 for each list element and 8
+/// for each map entry. The limit on steps thus also limits the memory that a template allocates.
 fn cost(value: &Value) -> u64 {
     match value {
         Value::String(text) => text.len() as u64 / 16,

@@ -88,11 +88,13 @@ fn floats(arguments: &[Value]) -> Result<Vec<f64>, String> {
 
 type Calculation = fn(&[f64]) -> Result<f64, String>;
 
+fn extreme(name: &str, numbers: &[f64], pick: fn(f64, f64) -> f64) -> Result<f64, String> {
+    let extremum = numbers.iter().copied().reduce(pick);
+    extremum.ok_or_else(|| format!("{name} undefined"))
+}
+
+/// Each calculation has two variants, such as `AddFloat` and `AddInt`.
 fn add_arithmetic(functions: &mut Functions) {
-    let extreme = |name: &'static str, numbers: &[f64], pick: fn(f64, f64) -> f64| {
-        let extremum = numbers.iter().copied().reduce(pick);
-        extremum.ok_or_else(|| format!("{name} undefined"))
-    };
     let calculations: [(&str, Arity, Calculation); 6] = [
         ("Add", Arity::at_least(0), |numbers| {
             Ok(numbers.iter().sum())
@@ -109,17 +111,17 @@ fn add_arithmetic(functions: &mut Functions) {
             [left, right] => Ok(left / right),
             _ => Err("expected two numbers".to_owned()),
         }),
-        ("Max", Arity::at_least(0), |_| Ok(0.0)),
-        ("Min", Arity::at_least(0), |_| Ok(0.0)),
+        ("Max", Arity::at_least(0), |numbers| {
+            extreme("maximum", numbers, f64::max)
+        }),
+        ("Min", Arity::at_least(0), |numbers| {
+            extreme("minimum", numbers, f64::min)
+        }),
     ];
     for (name, arity, calculate) in calculations {
         let evaluate = move |arguments: &[Value]| {
             let numbers = floats(arguments)?;
-            match name {
-                "Max" => extreme("maximum", &numbers, f64::max),
-                "Min" => extreme("minimum", &numbers, f64::min),
-                _ => calculate(&numbers),
-            }
+            calculate(&numbers)
         };
         functions.insert(format!("{name}Float"), arity, move |arguments| {
             from_float(evaluate(arguments)?)
@@ -272,6 +274,7 @@ fn parses_as_non_string(text: &str) -> bool {
                 .all(|c| c.is_ascii_hexdigit() || "+-._:xotz ".contains(c)))
 }
 
+/// Returns true if the text has no YAML syntax, so that it can be written without quotes.
 fn is_plain(text: &str) -> bool {
     let indicator = |c: char| "#&*!|>'\"%@`:=".contains(c);
     !text.starts_with(|c: char| indicator(c) || c == ' ')

@@ -120,6 +120,7 @@ pub(super) fn abbreviate(text: &str, offset: i64, width: i64) -> String {
     let (Ok(width), offset) = (usize::try_from(width), usize::try_from(offset).unwrap_or(0)) else {
         return unchanged();
     };
+    // The width must fit one character and an ellipsis or, with an offset, two ellipses.
     if width < 4 || offset > 0 && width < 7 || letters.len() <= width {
         return unchanged();
     }
@@ -127,6 +128,7 @@ pub(super) fn abbreviate(text: &str, offset: i64, width: i64) -> String {
     let offset = offset.min(letters.len() - visible);
     let substring =
         |from: usize, count: usize| letters.iter().skip(from).take(count).collect::<String>();
+    // A leading ellipsis would be about as long as the text that it replaces.
     if offset <= 4 {
         return format!("{}...", substring(0, visible));
     }

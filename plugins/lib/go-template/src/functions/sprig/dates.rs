@@ -14,6 +14,9 @@ use crate::functions::{
 
 const SECOND_NS: i128 = 1_000_000_000;
 const DAY_NS: i128 = 86_400 * SECOND_NS;
+/// The days from 1 March of the year 0 to the Unix epoch.
+const EPOCH_DAYS: i128 = 719_468;
+const DAYS_PER_400_YEARS: i128 = 146_097;
 /// The layout in which Go prints a time.
 const DEFAULT_LAYOUT: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
@@ -31,6 +34,7 @@ const MONTHS: [&str; 12] = [
     "November",
     "December",
 ];
+/// The Unix epoch was a Thursday.
 const WEEKDAYS: [&str; 7] = [
     "Thursday",
     "Friday",
@@ -82,7 +86,9 @@ const LAYOUT_ELEMENTS: [(&str, char); 33] = [
 /// A calendar date and time of day in UTC.
 struct DateTime {
     year: i128,
+    /// 0 is January.
     month: usize,
+    /// Starts at 1.
     day: i128,
     /// Nanoseconds since the start of the day.
     ns: i128,
@@ -90,13 +96,14 @@ struct DateTime {
 
 /// Returns the days from the Unix epoch to 1 March of `year`. In a year that starts in March, the leap day comes last.
 fn days_to_march(year: i128) -> i128 {
-    year * 365 + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400) - 719_468
+    year * 365 + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400) - EPOCH_DAYS
 }
 
 impl DateTime {
     fn from_unix_ns(unix_ns: i128) -> Self {
         let days = unix_ns.div_euclid(DAY_NS);
-        let mut year = (days + 719_468) * 400 / 146_097;
+        // An estimate, which the loops correct.
+        let mut year = (days + EPOCH_DAYS) * 400 / DAYS_PER_400_YEARS;
         while days_to_march(year) > days {
             year -= 1;
         }
@@ -107,6 +114,7 @@ impl DateTime {
         // Counted from March, every five months have 153 days.
         let month = (day * 5 + 2) / 153;
         Self {
+            // Counted from March, the months 10 and 11 are January and February of the next year.
             year: year + month / 10,
             month: usize::try_from((month + 2) % 12).unwrap_or(0),
             day: day - (month * 153 + 2) / 5 + 1,

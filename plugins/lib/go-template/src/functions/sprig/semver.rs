@@ -80,6 +80,7 @@ impl Version {
             .then_with(|| {
                 let parts = |version: &Self| {
                     let parts = version.prerelease.split('.');
+                    // The sort key puts numeric identifiers before all others, and compares them as numbers.
                     let parts = parts.map(|part| match part.parse::<u64>() {
                         Ok(number) => (false, number, String::new()),
                         Err(_) => (true, 0, part.to_owned()),
@@ -90,7 +91,8 @@ impl Version {
             })
     }
 
-    /// Returns the lowest later version that differs in the first `components` components.
+    /// Increments the last of the first `components` numbers: 1.2.3 becomes 2.0.0 with 1, and 1.3.0 with 2. With 0, as for
+    /// the constraint `*`, returns the highest possible version.
     fn bump(&self, components: usize) -> Self {
         let mut next = Self::default();
         let bumped_index = components.saturating_sub(1);
@@ -158,7 +160,9 @@ impl Constraint {
             ">=" | "=>" => is_at_or_above,
             "<" => !is_at_or_above,
             "<=" | "=<" => !is_at_or_above || is_within,
+            // `~1.2.3` ends before 1.3.0, and `~1` before 2.0.0.
             "~" | "~>" => is_at_or_above && is_before(bound.bump(bound.specified.min(2))),
+            // The first number that is not 0 is fixed: `^1.2.3` ends before 2.0.0, and `^0.2.3` before 0.3.0.
             "^" => {
                 let leading_zeros = bound
                     .numbers
