@@ -1,5 +1,8 @@
 //! A class of objects, validated: its manifest, the states that its objects pass, and the watches that show these states. A file
 //! without `classes` has one class without a name.
+//!
+//! A goal is a state that an object or its child should reach. A source is one watch: of the objects themselves, or of
+//! one kind of their children.
 
 use std::{cell::Cell, collections::BTreeSet};
 
@@ -57,10 +60,12 @@ pub(crate) struct Update {
     pub(crate) ready: Option<CheckId>,
 }
 
+/// What shows that the controller has reconciled an update.
 pub(crate) enum UpdateEnd {
     Goal(WatchedGoal),
     /// All fields that the controller writes must catch up: a condition with an old generation describes the old spec.
     Generation {
+        /// Holds once the object has [`UPDATED_LABEL`].
         label: CheckId,
         fields: Vec<GenerationField>,
     },
@@ -97,7 +102,7 @@ pub(crate) fn resolve(context: &RunContext, file: &OperatorFile) -> Result<Vec<C
     Ok(classes)
 }
 
-/// An error names the key that the user has written.
+/// Returns true if the class has the top-level value of `key`. An error then names the top-level key, which the user wrote.
 fn is_inherited(key: &str, entry: &ClassEntry, top: &ClassEntry) -> bool {
     match key {
         "manifest" => top.manifest.is_some() && entry.manifest == top.manifest,
@@ -108,6 +113,7 @@ fn is_inherited(key: &str, entry: &ClassEntry, top: &ClassEntry) -> bool {
         "failed" => entry.failed == top.failed,
         "update" => entry.update == top.update,
         "updated" => entry.updated == top.updated,
+        // `observedGeneration`.
         _ => entry.observed_generation == top.observed_generation,
     }
 }
@@ -314,7 +320,7 @@ impl Update {
                 ready: needs_ready.then_some(ready.check_id),
             }));
         }
-        let is_own = ready.goal.child.is_none();
+        let is_ready_on_object = ready.goal.child.is_none();
         let paths = match &entry.observed_generation {
             Some(path) => goal::check_pointer(&key("observedGeneration"), path)
                 .map(|()| vec![path.clone()])?,
@@ -322,7 +328,7 @@ impl Update {
                 let in_condition = ready
                     .goal
                     .condition_field("observedGeneration")
-                    .filter(|_| is_own);
+                    .filter(|_| is_ready_on_object);
                 [STATUS_OBSERVED_GENERATION.to_owned()]
                     .into_iter()
                     .chain(in_condition)
@@ -346,7 +352,7 @@ impl Update {
                 label,
                 fields: fields.collect(),
             },
-            ready: is_own.then_some(ready.check_id),
+            ready: is_ready_on_object.then_some(ready.check_id),
         }))
     }
 

@@ -1,4 +1,7 @@
 //! Accounts for every object of a class, and reports the class's metrics.
+//!
+//! A class is a group of objects with the same manifest. A write is the create, the update or the delete of an object, and
+//! its goal is the state that the controller should then bring about: ready, reconciled or gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,6 +55,7 @@ pub(crate) struct ClassResults<'a> {
     pub(crate) existing: Gauge,
     /// An object counts at most once in each counter.
     counters: BTreeMap<&'static str, u64>,
+    /// Each pair is the ID of an object that has not ended, and a counter that includes the object.
     counted: BTreeSet<(u64, &'static str)>,
     /// The objects that are in any counter.
     pub(crate) incomplete: u64,
@@ -136,7 +140,8 @@ impl<'a> ClassResults<'a> {
         self.backlog.value -= u64::from(was_sent);
         let is_final = next.is_none() || write == Write::Create && end.is_none();
         self.latencies.on_milestones(id, object, is_final);
-        // The writes up to the next one will get no other sample.
+        // This write has ended, and the writes between it and `next` are skipped, so each gets its final sample now. The
+        // samples of the create are those of its milestones.
         let is_over = |other: &Write| {
             *other >= write.max(Write::Update) && next.is_none_or(|next| *other < next)
         };
@@ -169,16 +174,7 @@ impl<'a> ClassResults<'a> {
                         .extend(self.keeps_times.then_some((object.sent_ns, end.at_ns)));
                 }
                 self.problems.add(self.class, object, outcome);
-                let is_first = COUNTERS
-                    .iter()
-                    .all(|counter| !self.counted.contains(&(id, counter)));
-                if let Some(counter) = outcome
-                    .counted_by()
-                    .filter(|counter| self.counted.insert((id, counter)))
-                {
-                    self.incomplete += u64::from(is_first);
-                    *self.counters.entry(counter).or_default() += 1;
-                }
+                self.count_problem(id, outcome);
             }
             None => {
                 self.unmeasured_problems +=
@@ -190,6 +186,19 @@ impl<'a> ClassResults<'a> {
                 self.counted.remove(&(id, counter));
             }
             self.existing.value -= u64::from(object.created_ns > 0);
+        }
+    }
+
+    /// Adds the object to the counter of its outcome, if there is one, unless that counter already includes the object.
+    fn count_problem(&mut self, id: u64, outcome: &Outcome) {
+        let is_first_problem = COUNTERS
+            .iter()
+            .all(|counter| !self.counted.contains(&(id, counter)));
+        if let Some(counter) = outcome.counted_by()
+            && self.counted.insert((id, counter))
+        {
+            self.incomplete += u64::from(is_first_problem);
+            *self.counters.entry(counter).or_default() += 1;
         }
     }
 

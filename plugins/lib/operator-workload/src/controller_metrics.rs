@@ -1,6 +1,7 @@
-//! Has the host observe the controller during a measurement, and reports what the measurement cost it.
+//! Reports the controller's CPU, memory, work queue and requests during a measurement. The host scrapes the controller.
 //!
-//! A metric that the endpoint does not expose is absent from the report, and a warning names it.
+//! A metric that the endpoint does not expose is absent from the report, and a warning names it. The label `bound`
+//! marks an incomplete value: `at-least` for a lower bound, and `partial` if the direction of the error is unknown.
 
 use std::{cell::RefCell, collections::BTreeSet};
 
@@ -18,7 +19,7 @@ use crate::{
 
 /// A controller counts a request or a reconcile only after the write that ends the measurement.
 const SETTLE_MS: u64 = 200;
-/// A longer measurement needs a periodic sample to show its peaks.
+/// A longer measurement needs a periodic scrape to show its peaks. It has none if it is shorter than the scrape interval.
 const MAX_UNSAMPLED_NS: u64 = 1_900_000_000;
 
 const QUEUE_DEPTH: &str = "workqueue_depth";
@@ -97,7 +98,7 @@ impl Controller {
         let lacks_samples =
             (MAX_UNSAMPLED_NS..self.interval_ns).contains(&(run::now_ns() - start_ns));
         let mut observed = self.observer.finish(Some(objects.unwrap_or(0)));
-        // The host omits the last scrape if the run is being stopped.
+        // The host omits the last scrape if the run is being stopped, which a sleep of 0 ms detects.
         let is_stale = run::sleep(0).is_err();
         let measures = &mut observed.measures;
         if is_standby(measures) {
@@ -236,10 +237,11 @@ fn observe_entry(metrics: &Metrics, further_selectors: impl IntoIterator<Item = 
     entry["name"] = json!("controller");
     // In `observe`, a URL without a path stands for `/metrics`.
     if let (Some(url), None) = (&metrics.url, &metrics.path)
-        && url.matches(['/', '?']).count() == 2
+        && has_only_host(url)
     {
         entry["url"] = json!(format!("{url}/"));
     }
+    // `pods` without `port` has no endpoint to scrape: only CPU and memory are read, from the kubelets.
     if metrics.pods.is_none() || metrics.port.is_some() {
         let selectors = SOURCES.map(|(name, label)| match (label, &metrics.controller) {
             (Some(label), Some(controller)) => format!("{name}{{{label}={controller:?}}}"),
@@ -248,6 +250,11 @@ fn observe_entry(metrics: &Metrics, further_selectors: impl IntoIterator<Item = 
         entry["metrics"] = selectors.into_iter().chain(further_selectors).collect();
     }
     entry
+}
+
+/// True for `http://host:8080`, whose only slashes are those after the scheme.
+fn has_only_host(url: &str) -> bool {
+    url.matches(['/', '?']).count() == 2
 }
 
 /// Few controllers expose all [`SOURCES`]. If an endpoint has no metric of a controller, its address or the name of the

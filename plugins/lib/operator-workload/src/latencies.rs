@@ -1,4 +1,7 @@
 //! Turns the timestamps of a class's objects into its distributions, and passes them to the host while the objects come and go.
+//!
+//! A distribution has one latency of all objects of a class, such as `create_to_ready`. A milestone is a state that an object
+//! passes after its create; the last milestone is `ready`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +40,7 @@ struct Distribution {
     recorder: LatencyRecorder,
     /// The samples that the host has yet to receive.
     ended: Vec<ObjectLatency>,
-    /// The objects whose sample is outstanding, with their arrivals.
+    /// The objects whose sample is outstanding, by ID, with the time at which their write was sent.
     pending: BTreeMap<u64, u64>,
     has_started: bool,
 }
@@ -48,7 +51,7 @@ pub struct MeanLatency {
     pub name: String,
     pub class: String,
     pub seconds: f64,
-    /// False if other distributions divide this one.
+    /// False for a latency that spans several milestones, such as `create_to_ready` if another milestone precedes `ready`.
     pub is_segment: bool,
 }
 

@@ -29,6 +29,7 @@ impl Extension {
     /// Returns the new number of objects if a step should go on after `count` objects. `growth` is that of its backlog, in
     /// objects per second.
     pub(crate) fn longer_count(self, count: u64, rate: f64, growth: f64) -> Option<u64> {
+        // `ratio` is the fraction of the arrivals that stay in the backlog.
         let (ratio, quarter_seconds) = (growth / rate, count as f64 / rate / GROUPS as f64);
         // A step is extended at half of the limit, so that a borderline step gets more samples.
         let is_rising =
@@ -46,6 +47,7 @@ pub(crate) fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> O
     }
     times_ns.sort_unstable();
     // Delayed requests arrive in a burst, which builds a queue even in a controller that can keep the rate.
+    // So the delay after the scheduled time of each request, `index / rate`, must rise too.
     let behind_schedule = times_ns
         .iter()
         .enumerate()

@@ -6,7 +6,8 @@
 //!        controller_metrics, idle → report ← class_results (latencies, problems, gauges), timeline
 //! ```
 //!
-//! `mode` has the differences between batches and flows.
+//! In batches, all objects are created, then all are updated, and then all are deleted. In a flow, each object has a
+//! `lifetime` and proceeds independently. `mode` has the differences.
 //!
 //! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
 //! `docs/reference/operator.md` describes the results.
@@ -77,10 +78,11 @@ pub struct OperatorWorkload {
     controller: Option<Controller>,
     /// The user's thresholds, which may allow objects to fail.
     thresholds: Vec<String>,
-    /// A file with only the keys of the three batches keeps its metrics, unless a threshold needs another.
+    /// Whether [`FLOW_METRICS`] are reported. A file with only the keys of plain batches omits them, unless a threshold uses one.
     has_flow_metrics: bool,
     /// The name of the latency from a create to readiness.
     ready_name: &'static str,
+    /// The last write that each object gets: the delete, or the create after [`Self::until_ready`].
     last_write: Write,
     /// Whether `--keep` is set.
     keeps_objects: bool,

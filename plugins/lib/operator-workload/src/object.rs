@@ -90,7 +90,9 @@ pub(crate) enum Outcome {
     TimedOut,
     /// The controller writes no generation, so the update was not sent.
     NoGeneration,
+    /// The update did not change `metadata.generation`.
     SameGeneration,
+    /// The goal of the update already held before the update.
     HeldBeforeUpdate,
     /// A threshold has ended the step of a search.
     Abandoned,
@@ -128,13 +130,13 @@ pub(crate) struct Object {
 
 impl Object {
     pub(crate) fn new(
-        class: (usize, &Class),
+        (class_index, class): (usize, &Class),
         index: u64,
         (namespace, name): (String, String),
         unmeasured_from: Option<Write>,
     ) -> Self {
         Self {
-            class: class.0,
+            class: class_index,
             index,
             namespace,
             name,
@@ -146,7 +148,7 @@ impl Object {
             sent_ns: 0,
             deadline_ns: None,
             has_late_response: false,
-            milestones: vec![None; class.1.milestones.len()],
+            milestones: vec![None; class.milestones.len()],
             latest: Vec::new(),
             generation: 0,
             updated_uids: Vec::new(),
@@ -310,7 +312,7 @@ impl Object {
         }
     }
 
-    /// Returns true if the event shows a reconciled update.
+    /// Records the generation or the `updated` state that the event shows. Returns true if it shows a reconciled update.
     fn track_update(&mut self, class: &Class, update: &Update, observation: &Observation) -> bool {
         let is_ready = update
             .ready

@@ -1,5 +1,9 @@
 //! The objects of one measurement. Sends their writes, and feeds the responses, the watch events and the timeouts to their state
 //! machines. The host timestamps requests and events, so the interval of the polls affects no latency.
+//!
+//! A class is a group of objects with the same manifest. A write is the create, the update or the delete of an object, and
+//! its goal is the state that the controller should then bring about: ready, reconciled or gone.
+//! An object rests between two writes. Its deadline is the end of that rest, or else the timeout of its current write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,14 +28,18 @@ const GENERATION_RECHECK_NS: u64 = 100_000_000;
 /// After a timeout, a watch has this long to deliver any event before its objects are listed.
 const MAX_SILENCE_NS: u64 = 250_000_000;
 
+/// A deadline that has always passed.
+const AT_ONCE_NS: u64 = 0;
+
 /// A write, and whether it is measured.
 pub(crate) type WriterKey = (Write, bool);
 
 pub(crate) struct Population<'a> {
     workload: &'a OperatorWorkload,
     plan: &'a Plan,
+    /// The name of the search step, if this measurement is one.
     part: Option<&'a str>,
-    /// These three have one entry for each class.
+    /// The values of [`BATCH_LABEL`]. Like `watches` and `results`, it has one entry for each class.
     batches: Vec<String>,
     pub(crate) watches: Vec<Watch>,
     pub(crate) results: Vec<ClassResults<'a>>,
@@ -39,6 +47,7 @@ pub(crate) struct Population<'a> {
     pub(crate) objects: BTreeMap<u64, Object>,
     next_id: u64,
     ids_by_uid: BTreeMap<String, u64>,
+    /// Pairs of a deadline and an object's ID, earliest first.
     deadlines: BTreeSet<(u64, u64)>,
     /// The deadlines that have passed, of objects that time out once their watches are known to have missed nothing.
     overdue: BTreeSet<(u64, u64)>,
@@ -105,10 +114,11 @@ impl<'a> Population<'a> {
     /// Starts the bulk operation if it is not running.
     pub(crate) fn writer(&mut self, key: WriterKey) -> Result<&mut Writer, Failure> {
         let options = self.bulk_options(key);
+        let (_, is_measured) = key;
         Ok(match self.writers.entry(key) {
             std::collections::btree_map::Entry::Occupied(entry) => entry.into_mut(),
             std::collections::btree_map::Entry::Vacant(entry) => {
-                entry.insert(Writer::start(&options, key.1)?)
+                entry.insert(Writer::start(&options, is_measured)?)
             }
         })
     }
@@ -269,7 +279,7 @@ impl<'a> Population<'a> {
         if self.is_aborted {
             self.abandon();
         }
-        // An object that has timed out goes at once.
+        // The timeouts above have set new deadlines, so that the deletes of those objects are queued in this poll.
         self.expire_deadlines(now_ns)?;
         self.push_due()
     }
@@ -444,7 +454,7 @@ impl<'a> Population<'a> {
             (Write::Delete, Outcome::Reached(end)) if !self.is_aborted => {
                 end.at_ns.saturating_add(lifetime_ns)
             }
-            _ => 0,
+            _ => AT_ONCE_NS,
         });
         self.set_deadline(id, deadline_ns);
     }
@@ -469,11 +479,13 @@ impl<'a> Population<'a> {
         for id in self.select(is_abandoned) {
             self.finish_write(id, &Outcome::Abandoned);
         }
-        for id in self.select(|object| object.is_resting() && object.deadline_ns > Some(0)) {
-            self.set_deadline(id, Some(0));
+        for id in self.select(|object| object.is_resting() && object.deadline_ns > Some(AT_ONCE_NS))
+        {
+            self.set_deadline(id, Some(AT_ONCE_NS));
         }
     }
 
+    /// Queues the object's next write. If the end of an update could not be detected, it is postponed or skipped instead.
     fn queue(&mut self, id: u64) -> Result<(), Failure> {
         let Some(object) = self.objects.get_mut(&id) else {
             return Ok(());

@@ -87,6 +87,7 @@ impl Plan {
                     });
                 }
                 let stages = Stages::new(stages);
+                // The first object arrives when the integral of the rate reaches 0.5.
                 if stages.count_by(stages.duration()) <= 0.5 {
                     return invalid(
                         "stages",
@@ -147,10 +148,11 @@ impl Plan {
         match (length, &self.pace) {
             (Length::Count(count), _) => count,
             (Length::Nanos(_), Pace::Unlimited) => 0,
-            // 0.1 * 30 is slightly above 3.
+            // Subtracting 1e-6 keeps a floating-point error from adding an object.
             (Length::Nanos(ns), Pace::Constant(rate)) => {
                 (rate * ns as f64 / 1e9 - 1e-6).ceil() as u64
             }
+            // Objects arrive when the integral of the rate reaches 0.5, 1.5 and so on.
             (Length::Nanos(ns), Pace::Staged(stages)) => {
                 (stages.count_by(Duration::from_nanos(ns)) - 0.5).ceil() as u64
             }
@@ -269,14 +271,15 @@ impl Schedule {
         schedule
     }
 
+    /// The distance in `position` to the next arrival: 1, or for Poisson arrivals exponentially distributed with a mean of 1.
     fn gap(&self) -> f64 {
         const RANGE: u64 = 1 << 53;
-        match self.plan.is_poisson {
-            true => -(1.0
-                - kperf_variables::random(self.seed, self.count, 0, RANGE) as f64 / RANGE as f64)
-                .ln(),
-            false => 1.0,
+        if !self.plan.is_poisson {
+            return 1.0;
         }
+        let uniform =
+            kperf_variables::random(self.seed, self.count, 0, RANGE) as f64 / RANGE as f64;
+        -(1.0 - uniform).ln()
     }
 
     /// Returns when the next object is due, or `None` after the last. In a closed loop, an object is due at once.

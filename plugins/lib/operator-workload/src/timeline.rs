@@ -15,6 +15,13 @@ use crate::{
 /// A rate over a shorter time is noisy.
 const MIN_RATE_SECONDS: f64 = 1.0;
 
+/// The numbers of writes of one kind that were sent, and that have reached their goal.
+#[derive(Clone, Copy, Default)]
+struct WriteTotals {
+    sent: f64,
+    reached: f64,
+}
+
 /// Times are seconds since the Unix epoch.
 #[derive(Default)]
 pub(crate) struct ObjectTimeline {
@@ -32,6 +39,7 @@ impl ObjectTimeline {
         objects: &BTreeMap<u64, Object>,
         planned: Option<f64>,
     ) {
+        // The number of pending objects by class, write and next milestone.
         let mut backlog = BTreeMap::<(usize, Write, usize), u64>::new();
         for object in objects.values().filter(|object| object.is_pending()) {
             let milestone = object.next_milestone();
@@ -46,6 +54,7 @@ impl ObjectTimeline {
                 .iter()
                 .enumerate()
                 .map(|(at, milestone)| (Write::Create, at, &*milestone.name));
+            // The first write is the create. The other writes have no milestones.
             let later_writes = class_results
                 .writes
                 .keys()
@@ -68,8 +77,9 @@ impl ObjectTimeline {
             let counts = results
                 .iter()
                 .filter_map(|results| results.writes.get(&write));
-            counts.fold((0.0, 0.0), |(sent, reached), counts| {
-                (sent + counts.sent as f64, reached + counts.reached as f64)
+            counts.fold(WriteTotals::default(), |sum, counts| WriteTotals {
+                sent: sum.sent + counts.sent as f64,
+                reached: sum.reached + counts.reached as f64,
             })
         };
         if results
@@ -81,15 +91,15 @@ impl ObjectTimeline {
         } else {
             for write in Write::ALL
                 .into_iter()
-                .filter(|write| totals(*write).0 > 0.0)
+                .filter(|write| totals(*write).sent > 0.0)
             {
                 self.push(
                     OBJECTS,
                     ("", &format!("{}d", write.verb())),
                     now,
-                    totals(write).0,
+                    totals(write).sent,
                 );
-                self.push(OBJECTS, ("", write.goal()), now, totals(write).1);
+                self.push(OBJECTS, ("", write.goal()), now, totals(write).reached);
             }
             self.push(
                 OBJECTS,
@@ -98,13 +108,17 @@ impl ObjectTimeline {
                 backlog.values().sum::<u64>() as f64,
             );
         }
-        let ((created, ready), (_, gone)) = (totals(Write::Create), totals(Write::Delete));
+        let (creates, deletes) = (totals(Write::Create), totals(Write::Delete));
         self.sample_rates(
             now,
-            [created, ready, gone].into_iter().chain(planned).collect(),
+            [creates.sent, creates.reached, deletes.reached]
+                .into_iter()
+                .chain(planned)
+                .collect(),
         );
     }
 
+    /// `totals` has the numbers of created, ready, gone and, with stages, planned objects.
     fn sample_rates(&mut self, now: f64, totals: Vec<f64>) {
         let (start, earlier) = self
             .rate_start

@@ -1,5 +1,8 @@
 //! Watches the objects of a class and their children. The host evaluates the checks, and timestamps the events.
 //!
+//! A tracker is the host's watch of one kind, and a source describes what one tracker watches. A check is a condition on an
+//! object. A capture is a field whose JSON each event includes.
+//!
 //! A silent watch may be stalled or disconnected. So only a later event or a list shows that nothing has happened.
 
 use std::ops::RangeInclusive;
@@ -32,7 +35,7 @@ pub(crate) struct CheckId {
 /// What one tracker watches.
 pub(crate) struct Source {
     index: usize,
-    /// Has the key of the first goal with this child.
+    /// The child, after the key of the file that first names it. `None` for the measured objects themselves.
     child: Option<(String, Child)>,
     checks: Vec<Check>,
     /// For a child, the first is the UID of its owner.

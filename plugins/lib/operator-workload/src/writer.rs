@@ -13,7 +13,7 @@ pub(crate) struct Writer {
     bulk: Bulk,
     /// The objects whose write is due, but has not been pushed.
     pub(crate) due: VecDeque<u64>,
-    /// The object of each action that has not ended.
+    /// The object's ID for the index of each action that has not ended.
     objects: BTreeMap<u64, u64>,
     pushed: u64,
     started: u64,
@@ -68,6 +68,7 @@ impl Writer {
         let expired = self.recent_starts_ns.partition_point(|ns| *ns < since_ns);
         self.recent_starts_ns.drain(..expired);
         let events = self.bulk.events()?.into_iter().filter_map(|event| {
+            // An action has two events: one without an outcome when it is sent, and one with its response.
             if event.outcome.is_none() {
                 self.started += 1;
                 self.recent_starts_ns.push_back(event.sent_ns);

@@ -1,4 +1,7 @@
 //! Decides when the objects of one measurement are written: in a flow as soon as each is due, and otherwise in three batches.
+//!
+//! In batches, all objects are created, then all are updated, and then all are deleted. In a flow, each object has a
+//! `lifetime` and proceeds independently.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -22,6 +25,7 @@ const POLL_MS: u64 = 5;
 /// The step of a search decides this long before its end whether it goes on.
 const EXTENSION_NOTICE_NS: u64 = 100_000_000;
 
+// A `WriterKey` is a write, and whether it is measured.
 const WARM_UP_CREATES: WriterKey = (Write::Create, false);
 const MEASURED_CREATES: WriterKey = (Write::Create, true);
 
@@ -56,7 +60,8 @@ impl<'a> Driver<'a> {
     /// The warm-up of batches has batches of its own, which end before the measurement starts.
     pub(super) fn run_warm_up_batches(mut self) -> Result<(), Failure> {
         self.create_warm_up_objects()?;
-        self.finish_batches(false)?;
+        let is_measured = false;
+        self.finish_batches(is_measured)?;
         results::warn_about_unmeasured_objects(&self.population.results);
         Ok(())
     }
@@ -65,7 +70,8 @@ impl<'a> Driver<'a> {
         match self.params.workload.mode {
             Mode::Batches => {
                 self.create_measured_objects()?;
-                self.finish_batches(true)
+                let is_measured = true;
+                self.finish_batches(is_measured)
             }
             Mode::Flow => {
                 // The objects of the warm-up still exist when the measured objects arrive.
@@ -166,6 +172,7 @@ impl<'a> Driver<'a> {
         if is_measured {
             self.measure_idle_period()?;
         }
+        // A measurement can have unmeasured deletes too: those of the objects that extend the step of a search.
         for key in [
             (Write::Update, is_measured),
             (Write::Delete, true),
