@@ -1,5 +1,7 @@
 //! Reads the parts of a threshold expression that the host has validated. Its grammar is in
 //! `host/results/src/threshold/parse.rs`.
+//!
+//! In `response p99 <= 1s over 30s`, the comparison is `response p99 <= 1s`, its bound is `1s`, and the rest are options.
 
 use kperf_formats::go_duration;
 

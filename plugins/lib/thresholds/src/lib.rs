@@ -152,7 +152,7 @@ pub fn evaluate(
         .map(|results| summarise(thresholds, &results))
 }
 
-/// Returns the results of the thresholds, the error ratio and the expressions.
+/// Returns the results of the thresholds, the error ratio and the expressions, in this order.
 fn evaluate_all(
     phase: &str,
     thresholds: &[String],
@@ -173,6 +173,7 @@ fn evaluate_all(
     }
 }
 
+/// `results` is in the order of [`evaluate_all`].
 fn summarise(thresholds: &[String], results: &[run::Evaluation]) -> Evaluation {
     let (threshold_results, expression_results) =
         results.split_at(thresholds.len().min(results.len()));
@@ -184,6 +185,7 @@ fn summarise(thresholds: &[String], results: &[run::Evaluation]) -> Evaluation {
         .unwrap_or(0.0);
     let pairs = thresholds.iter().zip(threshold_results);
     let failures = pairs.filter(|(_, result)| result.status != ThresholdStatus::Passed);
+    // A threshold differs from its comparison if it has options, such as a window, or is a preset for kinds of API calls.
     // A window or a kind of API call also lacks a value if all of its requests failed.
     let may_lack_value =
         |threshold: &str| error_ratio > 0.0 && comparison(threshold) != threshold.trim();

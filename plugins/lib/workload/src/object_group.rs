@@ -1,4 +1,7 @@
 //! A group of objects of one kind that a benchmark creates together. One watch tracks them from creation to deletion.
+//!
+//! A milestone is a state that the watch timestamps. [`Readiness`] defines the milestones of a kind, including the one that
+//! counts as running and an optional later one, the follow-up. A deadline is in nanoseconds since the start of the run.
 
 mod latencies;
 
@@ -50,6 +53,7 @@ pub struct Group {
     /// Number of failed creations. The benchmark increments this count.
     pub failed: u64,
     deleted: u64,
+    /// Number of objects that were deleted before they ran, and are already subtracted from `created`.
     never_ran: u64,
     /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
     abandoned: u64,
@@ -253,14 +257,14 @@ impl Group {
             _ => {}
         }
         let running = self.readiness.position(&self.readiness.running);
-        let gone = self.readiness.position("deleted");
+        let deletion = self.readiness.position("deleted");
         let mut never_ran = 0;
         self.for_each_object(|object| {
             let has_reached = |index: Option<usize>| {
                 let timestamp = index.and_then(|index| object.timestamps.get(index));
                 timestamp.is_some_and(Timestamp::is_reached)
             };
-            never_ran += u64::from(has_reached(gone) && !has_reached(running));
+            never_ran += u64::from(has_reached(deletion) && !has_reached(running));
             Ok(())
         })?;
         let newly_excluded = never_ran.saturating_sub(self.never_ran);

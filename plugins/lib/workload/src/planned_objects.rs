@@ -100,6 +100,7 @@ pub const STORED_PATHS: [&str; 12] = [
 
 /// Returns the kind of the objects that a kind leads to, such as `Pod` for `Deployment` and for `Pod` itself.
 pub fn resulting_kind(kind: &str) -> Option<&'static str> {
+    // A VirtualMachine leads to a VMI only if it is started.
     let started = json!({"kind": kind, "spec": {"running": true}});
     from_manifest(&started, "").map(|(kind, _)| kind)
 }
@@ -114,6 +115,7 @@ pub fn count_for_stored(object: &Value, selector: &str) -> u64 {
     }
 }
 
+/// Returns the kind and the number of the pods or VMIs that a manifest leads to, if the label selector matches them.
 fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, u64)> {
     let spec = &manifest["spec"];
     let (template, count) = (&spec["template"], |key: &str| spec[key].as_u64());
@@ -126,6 +128,7 @@ fn from_manifest(manifest: &Value, selector: &str) -> Option<(&'static str, u64)
         "Deployment" | "ReplicaSet" | "ReplicationController" | "StatefulSet" => {
             (POD, template, replicas)
         }
+        // The callers take the number from the DaemonSet's status.
         DAEMON_SET => (POD, template, 0),
         "Job" => {
             let parallelism = count("parallelism").unwrap_or(1);

@@ -262,7 +262,7 @@ impl Readiness {
             }
             ("kubevirt.io", "VirtualMachineInstanceReplicaSet")
             | ("pool.kubevirt.io", "VirtualMachinePool") => {
-                replicas(object, "/status/readyReplicas", false)
+                replicas(object, "/status/readyReplicas", None)
             }
             ("kubevirt.io", "VirtualMachineInstanceMigration")
             | ("cdi.kubevirt.io", "DataVolume") => {
@@ -271,9 +271,13 @@ impl Readiness {
                 Self::from_milestones(milestones, "succeeded", &["failed"])
             }
             ("", "Pod") => pod(),
-            ("apps", "Deployment") => replicas(object, "/status/availableReplicas", true),
+            ("apps", "Deployment") => replicas(
+                object,
+                "/status/availableReplicas",
+                Some(generation_observed()),
+            ),
             ("apps", "ReplicaSet" | "StatefulSet") | ("", "ReplicationController") => {
-                replicas(object, "/status/readyReplicas", true)
+                replicas(object, "/status/readyReplicas", Some(generation_observed()))
             }
             ("apps", "DaemonSet") => {
                 let scheduled = json!("/status/desiredNumberScheduled");
@@ -342,6 +346,7 @@ impl Readiness {
         options
     }
 
+    /// Puts `intermediate` between `created` and `deleted`. `running` and `failed` are names of milestones.
     fn from_milestones(intermediate: Vec<Milestone>, running: &str, failed: &[&str]) -> Self {
         let mut milestones = vec![
             Milestone::new("created", Vec::new()).with_api_time("/metadata/creationTimestamp"),
@@ -414,6 +419,7 @@ fn virtual_machine_instance(object: &Value) -> Readiness {
             Milestone::new(&phase.to_lowercase(), vec![check]).with_api_time(&timestamp_path(phase))
         })
         .collect();
+    // `ready` lies between `running` and `succeeded`.
     milestones.insert(4, kubevirt_ready(condition_is_true("Ready")));
     milestones.push(
         Milestone::new("failed", vec![phase_is("Failed")]).with_api_time(&timestamp_path("Failed")),
@@ -443,8 +449,9 @@ fn pod() -> Readiness {
     Readiness::from_milestones(milestones, "ready", &["failed"])
 }
 
-/// Ready when all replicas are ready. If the object has no `spec.replicas`, one replica is expected.
-fn replicas(object: &Value, ready_path: &str, has_observed_generation: bool) -> Readiness {
+/// Ready when all replicas are ready. If the object has no `spec.replicas`, one replica is expected. `generation_check`
+/// is `None` if the status is not compared with the generation.
+fn replicas(object: &Value, ready_path: &str, generation_check: Option<Check>) -> Readiness {
     let has_replicas = object
         .pointer("/spec/replicas")
         .is_some_and(|replicas| !replicas.is_null());
@@ -453,10 +460,6 @@ fn replicas(object: &Value, ready_path: &str, has_observed_generation: bool) -> 
     } else {
         Check::new(ready_path, Op::AtLeast, json!(1))
     };
-    let checks = has_observed_generation
-        .then(generation_observed)
-        .into_iter()
-        .chain([enough])
-        .collect();
+    let checks = generation_check.into_iter().chain([enough]).collect();
     Readiness::from_milestones(vec![Milestone::new("ready", checks)], "ready", &[])
 }
