@@ -22,7 +22,8 @@ fn strip_log_prefixes(text: &str) -> Cow<'_, str> {
         timestamp_prefix_len,
     ] {
         let lines = text.lines().filter(|line| !line.is_empty());
-        if 2 * lines.clone().filter_map(prefix).count() <= lines.count() {
+        let most_have_prefix = 2 * lines.clone().filter_map(prefix).count() > lines.count();
+        if !most_have_prefix {
             continue;
         }
         let mut plain = String::with_capacity(text.len());
@@ -63,6 +64,7 @@ fn timestamp_prefix_len(line: &str) -> Option<usize> {
 fn replace_non_finite(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
     let (mut in_string, mut is_escaped) = (false, false);
+    // The last character other than whitespace.
     let mut previous = ' ';
     let mut rest = text;
     while let Some(c) = rest.chars().next() {
@@ -75,7 +77,7 @@ fn replace_non_finite(text: &str) -> String {
             });
             if let Some(word) = word {
                 result.push_str("null");
-                previous = 'l';
+                previous = 'l'; // The end of `null`.
                 rest = number.get(word.len()..).unwrap_or_default();
                 continue;
             }

@@ -69,7 +69,7 @@ macro_rules! params {
         }
 
         impl $name {
-fn load(&self, response_bytes: u32) -> crate::load_params::Load<'_> {
+            fn load(&self, response_bytes: u32) -> crate::load_params::Load<'_> {
                 crate::load_params::Load {
                     duration_seconds: self.duration_seconds,
                     requests: self.requests,
@@ -79,7 +79,7 @@ fn load(&self, response_bytes: u32) -> crate::load_params::Load<'_> {
                     resolution_seconds: self.resolution_seconds,
                     timeout_seconds: self.timeout_seconds,
                     payload_bytes: self.payload_bytes,
-response_bytes,
+                    response_bytes,
                     uniform: self.uniform,
                     jitter: self.jitter,
                     catch_up: self.catch_up,
@@ -125,9 +125,10 @@ impl Load<'_> {
     }
 
     /// Builds the plan for a load. `extra` holds the protocol-specific options. All options must come before the URL.
+    /// `port_option` is the server's option for the port of this protocol, and `disabled_port_option` that of the other.
     pub(crate) fn plan(
         &self,
-        server: [&str; 2],
+        [port_option, disabled_port_option]: [&str; 2],
         extra: &[String],
         url: String,
     ) -> Result<Plan, ParamError> {
@@ -164,7 +165,6 @@ impl Load<'_> {
         }
         client.args(extra.iter().cloned());
         client.args([url]);
-        let [port_option, other_option] = server;
         let port = self.port.to_string();
         let mut server = Command::new(
             "fortio",
@@ -172,7 +172,7 @@ impl Load<'_> {
                 "server",
                 port_option,
                 &port,
-                other_option,
+                disabled_port_option,
                 "disabled",
                 "-grpc-port",
                 "disabled",

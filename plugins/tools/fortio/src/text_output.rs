@@ -11,19 +11,34 @@ const RATE_ROUNDING: f64 = 0.05;
 /// Below this rate, rounding changes the derived duration by more than 5%.
 const MIN_QUIET_RATE: f64 = 1.0;
 
+struct Totals {
+    duration_seconds: f64,
+    calls: u64,
+    calls_per_second: f64,
+}
+
+struct Latencies {
+    calls: u64,
+    mean_seconds: f64,
+    stddev_seconds: f64,
+    min_seconds: f64,
+    max_seconds: f64,
+}
+
 #[derive(Default)]
 struct ParsedLines<'a> {
     requested_seconds: Option<f64>,
     /// True if there is a `Starting at …` line of the kind that `-quiet` omits. `-quiet` also omits `Ended after …`.
     has_start: bool,
-    /// `Ended after …`: seconds, calls, calls per second.
-    ended: Option<(f64, u64, f64)>,
-    /// `Aggregated Function Time`: calls, mean, standard deviation, minimum, maximum.
-    latencies: Option<(u64, [f64; 4])>,
+    /// The line `Ended after …`.
+    ended: Option<Totals>,
+    /// The line `Aggregated Function Time …`.
+    latencies: Option<Latencies>,
     percentiles: Vec<(f64, f64)>,
     kind: Option<Protocol>,
     return_codes: Vec<(String, u64)>,
     connections: Option<u64>,
+    /// Sent and received.
     bytes: Option<(u64, u64)>,
     all_done: Option<&'a str>,
 }
@@ -99,8 +114,12 @@ impl ParsedLines<'_> {
             "return codes"
         };
         let (
-            Some((duration_seconds, calls, calls_per_second)),
-            Some((histogram_calls, latencies)),
+            Some(Totals {
+                duration_seconds,
+                calls,
+                calls_per_second,
+            }),
+            Some(latencies),
             Some(kind),
         ) = (ended, self.latencies, self.kind)
         else {
@@ -108,12 +127,18 @@ impl ParsedLines<'_> {
                 "the fortio output has no {missing}"
             )));
         };
-        if histogram_calls != calls || parse_leading_count(all_done) != Some(calls) {
+        if latencies.calls != calls || parse_leading_count(all_done) != Some(calls) {
             return Err(ToolError::malformed(
                 "the output contains inconsistent call counts",
             ));
         }
-        let [mean_seconds, stddev_seconds, min_seconds, max_seconds] = latencies;
+        let Latencies {
+            mean_seconds,
+            stddev_seconds,
+            min_seconds,
+            max_seconds,
+            ..
+        } = latencies;
         Ok(Run {
             kind,
             requested: self
@@ -153,14 +178,14 @@ fn parse_leading_count(text: &str) -> Option<u64> {
 }
 
 /// `1.001134168s : 100 calls. qps=99.887`
-fn parse_ended(text: &str) -> Option<(f64, u64, f64)> {
+fn parse_ended(text: &str) -> Option<Totals> {
     let (duration, rest) = text.split_once(" : ")?;
     let (calls, rate) = rest.split_once(" calls. qps=")?;
-    Some((
-        go_duration_seconds(duration)?,
-        calls.parse().ok()?,
-        decimal(rate)?,
-    ))
+    Some(Totals {
+        duration_seconds: go_duration_seconds(duration)?,
+        calls: calls.parse().ok()?,
+        calls_per_second: decimal(rate)?,
+    })
 }
 
 /// Derives seconds, calls and calls per second from `20 calls (plus 1 warmup) 0.969 ms avg, 20.0 qps`, because `-quiet`
@@ -168,7 +193,7 @@ fn parse_ended(text: &str) -> Option<(f64, u64, f64)> {
 fn parse_quiet_summary(
     text: &str,
     requested_seconds: Option<f64>,
-) -> Result<Option<(f64, u64, f64)>, ToolError> {
+) -> Result<Option<Totals>, ToolError> {
     let rate = text
         .strip_suffix(" qps")
         .and_then(|text| decimal(text.rsplit_once(' ')?.1));
@@ -184,13 +209,21 @@ fn parse_quiet_summary(
     let matching_seconds = requested_seconds
         .filter(|requested| (to_f64(calls) / requested - rate).abs() <= RATE_ROUNDING);
     Ok(Some(match matching_seconds {
-        Some(seconds) => (seconds, calls, to_f64(calls) / seconds),
-        None => (to_f64(calls) / rate, calls, rate),
+        Some(seconds) => Totals {
+            duration_seconds: seconds,
+            calls,
+            calls_per_second: to_f64(calls) / seconds,
+        },
+        None => Totals {
+            duration_seconds: to_f64(calls) / rate,
+            calls,
+            calls_per_second: rate,
+        },
     }))
 }
 
 /// `100 avg 0.00029977295 +/- 0.000273 min 8.9122e-05 max 0.002785604 sum 0.029977295`
-fn parse_latencies(text: &str) -> Option<(u64, [f64; 4])> {
+fn parse_latencies(text: &str) -> Option<Latencies> {
     let words: Vec<_> = text.split(' ').collect();
     let [
         count,
@@ -209,13 +242,13 @@ fn parse_latencies(text: &str) -> Option<(u64, [f64; 4])> {
         return None;
     };
     decimal(sum)?;
-    let seconds = [
-        decimal(mean)?,
-        decimal(deviation)?,
-        decimal(min)?,
-        decimal(max)?,
-    ];
-    Some((count.parse().ok()?, seconds))
+    Some(Latencies {
+        calls: count.parse().ok()?,
+        mean_seconds: decimal(mean)?,
+        stddev_seconds: decimal(deviation)?,
+        min_seconds: decimal(min)?,
+        max_seconds: decimal(max)?,
+    })
 }
 
 /// `50% 0.000544561`

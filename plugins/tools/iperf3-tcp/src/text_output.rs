@@ -7,12 +7,24 @@ use net_tool::{Metric, Metrics, ToolError, names::metric, number_parser::decimal
 /// Maximum number of opening brackets to try as the start of a row: a title or timestamp may contain brackets too.
 const MAX_BRACKETS: usize = 4;
 
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    Forward,
+    /// `[RX-C]`, the second direction of `--bidir`.
+    Reverse,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Side {
+    Sender,
+    Receiver,
+}
+
 struct Row<'a> {
     /// `[5]` or `[SUM]`.
     id: &'a str,
-    /// True for `[RX-C]`, the reverse direction of `--bidir`.
-    reverse: bool,
-    is_sender: bool,
+    direction: Direction,
+    side: Side,
     seconds: f64,
     bits_per_second: f64,
     /// The words between the rate and the last word.
@@ -64,7 +76,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
             "the output is truncated: the last line is not `iperf Done.`",
         ));
     }
-    let received = find_summary_row(&rows, false, false)?
+    let received = find_summary_row(&rows, Direction::Forward, Side::Receiver)?
         .ok_or_else(|| ToolError::malformed("the output has no `receiver` summary row"))?;
     if received.bits_per_second == 0.0 {
         return Err(ToolError::no_data("0 bytes received"));
@@ -72,11 +84,11 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
     let mut metrics = Metrics::default();
     metrics.add(metric::BANDWIDTH_BITS_PER_SECOND, received.bits_per_second)?;
     metrics.add(metric::DURATION_SECONDS, received.seconds)?;
-    if let Some(sent) = find_summary_row(&rows, false, true)? {
+    if let Some(sent) = find_summary_row(&rows, Direction::Forward, Side::Sender)? {
         metrics.add(metric::SENT_BANDWIDTH_BITS_PER_SECOND, sent.bits_per_second)?;
         metrics.add_optional(metric::RETRANSMITS, sent.retransmits())?;
     }
-    if let Some(received) = find_summary_row(&rows, true, false)? {
+    if let Some(received) = find_summary_row(&rows, Direction::Reverse, Side::Receiver)? {
         if received.bits_per_second == 0.0 {
             return Err(ToolError::no_data(
                 "0 bytes received in the reverse direction",
@@ -87,7 +99,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
             received.bits_per_second,
         )?;
     }
-    if let Some(sent) = find_summary_row(&rows, true, true)? {
+    if let Some(sent) = find_summary_row(&rows, Direction::Reverse, Side::Sender)? {
         metrics.add_optional(metric::REVERSE_RETRANSMITS, sent.retransmits())?;
     }
     received.add_udp_metrics(&mut metrics)?;
@@ -97,12 +109,12 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
 /// The row for one direction and side: `[SUM]` if there are several streams.
 fn find_summary_row<'a, 'b>(
     rows: &'a [Row<'b>],
-    reverse: bool,
-    is_sender: bool,
+    direction: Direction,
+    side: Side,
 ) -> Result<Option<&'a Row<'b>>, ToolError> {
     let rows: Vec<_> = rows
         .iter()
-        .filter(|row| row.reverse == reverse && row.is_sender == is_sender)
+        .filter(|row| row.direction == direction && row.side == side)
         .collect();
     let sums: Vec<_> = rows.iter().copied().filter(|row| row.id == "SUM").collect();
     match (sums.as_slice(), rows.as_slice()) {
@@ -126,9 +138,9 @@ fn parse_row(line: &str) -> Option<Row<'_>> {
         Some(rest) => rest.split_once(']')?,
         None => ("TX-C", rest),
     };
-    let reverse = match role {
-        "TX-C" => false,
-        "RX-C" => true,
+    let direction = match role {
+        "TX-C" => Direction::Forward,
+        "RX-C" => Direction::Reverse,
         _ => return None,
     };
     let words: Vec<_> = rest.split_whitespace().collect();
@@ -145,9 +157,9 @@ fn parse_row(line: &str) -> Option<Row<'_>> {
     else {
         return None;
     };
-    let is_sender = match *side {
-        "sender" => true,
-        "receiver" => false,
+    let side = match *side {
+        "sender" => Side::Sender,
+        "receiver" => Side::Receiver,
         _ => return None,
     };
     let (from, to) = interval.split_once('-')?;
@@ -157,8 +169,8 @@ fn parse_row(line: &str) -> Option<Row<'_>> {
     amount_unit.strip_suffix("Bytes")?;
     Some(Row {
         id,
-        reverse,
-        is_sender,
+        direction,
+        side,
         seconds,
         bits_per_second: decimal(rate)? * bits_per_unit(rate_unit.strip_suffix("/sec")?)?,
         rest: rest.to_vec(),

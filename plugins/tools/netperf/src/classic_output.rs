@@ -1,5 +1,7 @@
 //! Parses the classic table of each test: banner, headers, a blank line and one row of numbers. `-P 0` prints only the
 //! numbers.
+//!
+//! A selector is netperf's name for an output value, such as `THROUGHPUT`. The banner is the line that names the test.
 
 use net_tool::ToolError;
 
@@ -24,6 +26,7 @@ pub(crate) fn parse(
     if banner.is_some() && !has_classic_headers || banner.is_none() && has_selectors {
         return Ok(None);
     }
+    // The number of columns in the result row.
     let (width, width_with_cpu) = match kind {
         TestKind::RequestResponse => (6, 10),
         TestKind::Stream => (5, 9),
@@ -61,6 +64,7 @@ pub(crate) fn parse(
                 Some(banner) => !banner.trim_end().ends_with("first burst 0"),
                 None => !args.available || args.is_burst(),
             };
+            // The size of a burst is not parsed, so the value only distinguishes 0 from any other or unknown size.
             fields.insert("BURST_SIZE", if burst { "" } else { "0" })?;
             cpu
         }

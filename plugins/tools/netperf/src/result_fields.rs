@@ -1,4 +1,7 @@
 //! A result as a map from selectors to values, for all layouts.
+//!
+//! A selector is netperf's name for an output value, such as `THROUGHPUT`. The banner is the line that names the test.
+//! The layouts are `NAME=value` lines (`-k`), the classic table, and a row of selected columns (`-o`, `-O`).
 
 use std::collections::BTreeMap;
 
@@ -66,8 +69,8 @@ pub(crate) fn parse_fields(
     let text = &output.stdout;
     let selectors = args.selectors();
     let banner = find_single_banner(text, kind)?;
-    let has_keys = text.lines().any(is_key_value);
-    let fields = if has_keys {
+    let is_key_value_layout = text.lines().any(is_key_value);
+    let fields = if is_key_value_layout {
         parse_key_values(text)?
     } else if let Some(fields) =
         classic_output::parse(text, kind, args, banner, selectors.is_some())?
@@ -91,16 +94,17 @@ pub(crate) fn parse_fields(
         .and_then(|(_, names)| names.last())
         .map(String::as_str);
     // Without selectors, only the end of the text can show that nothing is missing.
-    let has_end = !has_keys || selectors.is_some() || fields.text("ELAPSED_TIME").is_some();
+    let has_end =
+        !is_key_value_layout || selectors.is_some() || fields.text("ELAPSED_TIME").is_some();
     let is_complete = text.ends_with('\n')
-        || has_end && is_last_value_complete(text, kind, has_keys, last_selector);
+        || has_end && is_last_value_complete(text, kind, is_key_value_layout, last_selector);
     if !is_complete {
         return Err(ToolError::truncated(
             "the last line of the output is incomplete",
         ));
     }
     if let Some((layout, selectors)) = &selectors
-        && (*layout == Layout::KeyValue) == has_keys
+        && (*layout == Layout::KeyValue) == is_key_value_layout
     {
         check_selectors(&fields, selectors)?;
     }
@@ -119,7 +123,7 @@ pub(crate) fn parse_fields(
 fn is_last_value_complete(
     text: &str,
     kind: TestKind,
-    has_keys: bool,
+    is_key_value_layout: bool,
     last_selector: Option<&str>,
 ) -> bool {
     let last = text
@@ -127,7 +131,7 @@ fn is_last_value_complete(
         .next()
         .unwrap_or_default();
     let last_line = text.rsplit('\n').next().unwrap_or_default();
-    let name = if has_keys {
+    let name = if is_key_value_layout {
         last_line.split_once('=').map(|(name, _)| name)
     } else {
         last_selector
@@ -136,7 +140,7 @@ fn is_last_value_complete(
         Some((_, digits)) => digits.len() >= 2,
         // A decimal that is truncated before its point looks like an integer.
         None if name.is_some_and(is_decimal_selector) => false,
-        None => has_keys || kind != TestKind::Stream || last.parse::<u64>().is_err(),
+        None => is_key_value_layout || kind != TestKind::Stream || last.parse::<u64>().is_err(),
     }
 }
 

@@ -50,7 +50,7 @@ impl Default for RrParams {
 #[derive(Clone, Copy, Debug)]
 pub struct TcpRr;
 
-/// Latency selectors (in microseconds), each with its part of the metric name.
+/// Latency selectors (in microseconds), each with its metric.
 const LATENCIES: [(&str, &MetricName); 7] = [
     ("MIN_LATENCY", metric::LATENCY_MIN_SECONDS),
     ("MEAN_LATENCY", metric::LATENCY_MEAN_SECONDS),
@@ -104,6 +104,7 @@ impl Tool for TcpRr {
         let rate = transaction_rate(&fields)?;
         check_duration(&fields, &args)?;
         metrics.add(metric::TRANSACTION_RATE_PER_SECOND, rate)?;
+        // A classic table has no latency. Without bursts, one transaction is in flight at a time, so the rate determines it.
         if fields.is_classic && fields.text("BURST_SIZE") == Some("0") {
             metrics.add(metric::LATENCY_MEAN_SECONDS, 1.0 / rate)?;
         }
