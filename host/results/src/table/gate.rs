@@ -1,6 +1,9 @@
 //! Evaluates the columns that have a tolerance, and the metrics that only `compare` has.
 //!
 //! A gate is a table that fails on a regression. Each of its rows is a variant, which is tested against its baseline's row.
+//! The gate has two sources: the cells of the table ([`Gate::evaluate`]), and a full comparison of each variant's reports
+//! with those of its baseline ([`Gate::add_comparisons`]). A change is *undecided* if the runs neither confirm nor rule out
+//! a regression.
 
 use std::{collections::BTreeMap, iter::zip};
 
@@ -9,30 +12,42 @@ use run_result::experiment::{Row, RunStatus, Table};
 
 use super::{compared_columns::VariantComparison, noise::Advisor, slopes};
 use crate::compare::{
-    Cause, MAX_REPETITIONS, Measure, Stopping, Tolerance, Verdict, abbreviate_list,
+    Cause, Comparison, MAX_REPETITIONS, Measure, Stopping, Tolerance, Verdict, abbreviate_list,
     compare_as_one_of, describe_ruled_out,
     effect::{Effect, Forecast, InconclusiveReason, MIN_RUNS_FOR_FORECAST},
     samples::is_quorum,
 };
 
-/// The first problem of each kind.
+/// The result of a gate. Each message describes the first problem of its kind.
 #[derive(Debug, Default)]
 pub(super) struct Gate {
+    // From both sources.
+    /// The reason why the gate fails.
     pub(super) regression: Option<String>,
     /// The reason why the gate cannot pass, with a remedy.
     pub(super) inconclusive_reason: Option<String>,
+    outlook: Outlook,
+
+    // From the cells.
     /// Noise or resolution that could hide a regression. `--fail-on-inconclusive=false` accepts it.
     pub(super) noise_note: Option<String>,
     /// The regressions that a pass has to rule out in the columns.
     pub(super) ruled_out: Option<String>,
     /// The number of changes that could hide a regression.
     pub(super) undecided: usize,
+
+    // From the comparisons.
     /// Like `noise_note`, for the primary metrics of `compare`.
     pub(super) comparison_note: Option<String>,
     /// The most relevant measure in which `compare` found a regression.
     pub(super) regressed_measure: Option<Measure>,
     /// The most relevant measure in which `compare` could not rule out a regression.
     pub(super) undecided_measure: Option<Measure>,
+}
+
+/// The state that determines whether more repetitions are useful.
+#[derive(Debug, Default)]
+struct Outlook {
     /// One entry for each change that could hide a regression.
     forecasts: Vec<(Measure, Forecast)>,
     /// True if a change shows signs of a regression that more runs can confirm or refute.
@@ -41,8 +56,41 @@ pub(super) struct Gate {
     awaits_valid_runs: bool,
 }
 
+impl Outlook {
+    fn add_effect(&mut self, effect: &Effect) {
+        let measure = effect.criteria.measure;
+        self.forecasts
+            .extend(effect.forecast().map(|forecast| (measure, forecast)));
+        self.has_unconfirmed_change |=
+            effect.inconclusive_reason() == Some(InconclusiveReason::UnknownVariance);
+    }
+
+    fn add_comparison(&mut self, comparison: &Comparison) {
+        for metric in comparison
+            .rows
+            .iter()
+            .filter(|metric| !metric.is_informational)
+        {
+            self.forecasts
+                .extend(metric.forecast.map(|forecast| (metric.measure, forecast)));
+            self.has_unconfirmed_change |= matches!(metric.verdict, Verdict::Unconfirmed(_));
+        }
+    }
+
+    fn is_undecided(&self) -> bool {
+        self.has_unconfirmed_change || self.awaits_valid_runs || !self.forecasts.is_empty()
+    }
+
+    /// True if more runs can still lead to a pass, or else confirm a regression.
+    fn is_decidable(&self) -> bool {
+        let forecasts = || self.forecasts.iter().map(|(_, forecast)| forecast);
+        let may_pass = !forecasts().any(|forecast| forecast.is_futile);
+        may_pass || forecasts().any(|forecast| forecast.would_fail)
+    }
+}
+
 impl Gate {
-    /// `effects` has an entry for each row of each column.
+    /// `effects[column][row]` is the change of a cell against its baseline, if the cell could be tested.
     pub(super) fn evaluate(
         table: &Table,
         effects: &[Vec<Option<Effect>>],
@@ -52,48 +100,16 @@ impl Gate {
             row.runs.len() < MIN_RUNS_FOR_FORECAST && !is_quorum(row.valid_runs(), row.runs.len())
         });
         let mut gate = Self {
-            awaits_valid_runs,
+            outlook: Outlook {
+                awaits_valid_runs,
+                ..Outlook::default()
+            },
             ..Self::default()
         };
-        let columns = zip(&table.columns, effects).enumerate();
-        for (index, (column, effects)) in
-            columns.filter(|(_, (column, _))| column.tolerance.is_some())
-        {
-            for (row, effect) in zip(&table.rows, effects) {
-                match row
-                    .baseline_row
-                    .filter(|_| effect.as_ref().is_some_and(Effect::exceeds_tolerance))
-                {
-                    Some(baseline) => {
-                        let [variant, baseline] =
-                            [row, &table.rows[baseline]].map(|row| table.variant_name(row));
-                        let message = format!(
-                            "{} regressed with {variant}, compared with {baseline}",
-                            column.title
-                        );
-                        gate.regression.get_or_insert(message);
-                    }
-                    None => {
-                        gate.inconclusive_reason = gate.inconclusive_reason.or_else(|| {
-                            inconclusive_reason(table, index, row, effect.as_ref(), advisor)
-                        })
-                    }
-                }
+        for (index, (column, column_effects)) in zip(&table.columns, effects).enumerate() {
+            if column.tolerance.is_some() {
+                gate.evaluate_column(table, index, column_effects, advisor);
             }
-            let tested = effects.iter().flatten();
-            for effect in tested.clone() {
-                gate.forecasts.extend(
-                    effect
-                        .forecast()
-                        .map(|forecast| (effect.criteria.measure, forecast)),
-                );
-                gate.has_unconfirmed_change |=
-                    effect.inconclusive_reason() == Some(InconclusiveReason::UnknownVariance);
-            }
-            gate.undecided += tested.filter(|effect| effect.may_hide_regression()).count();
-            gate.noise_note = gate
-                .noise_note
-                .or_else(|| noise_note(table, index, effects, advisor));
         }
         let margins = zip(&table.columns, effects).filter_map(|(column, effects)| {
             let criteria = effects.iter().flatten().next()?.criteria;
@@ -103,19 +119,54 @@ impl Gate {
         gate
     }
 
+    fn evaluate_column(
+        &mut self,
+        table: &Table,
+        column: usize,
+        effects: &[Option<Effect>],
+        advisor: Advisor<'_>,
+    ) {
+        for (row, effect) in zip(&table.rows, effects) {
+            self.evaluate_cell(table, column, row, effect.as_ref(), advisor);
+        }
+        for effect in effects.iter().flatten() {
+            self.outlook.add_effect(effect);
+            self.undecided += usize::from(effect.may_hide_regression());
+        }
+        if self.noise_note.is_none() {
+            self.noise_note = noise_note(table, column, effects, advisor);
+        }
+    }
+
+    fn evaluate_cell(
+        &mut self,
+        table: &Table,
+        column: usize,
+        row: &Row,
+        effect: Option<&Effect>,
+        advisor: Advisor<'_>,
+    ) {
+        if let Some(baseline) = row.baseline_row
+            && effect.is_some_and(Effect::exceeds_tolerance)
+        {
+            let title = &table.columns[column].title;
+            let variant = table.variant_name(row);
+            let baseline = table.variant_name(&table.rows[baseline]);
+            let message = format!("{title} regressed with {variant}, compared with {baseline}");
+            self.regression.get_or_insert(message);
+        } else if self.inconclusive_reason.is_none() {
+            self.inconclusive_reason = inconclusive_reason(table, column, row, effect, advisor);
+        }
+    }
+
     /// True if the gate has not decided, and more repetitions can change that.
     pub(super) fn needs_more_runs(&self) -> bool {
-        let forecasts = || self.forecasts.iter().map(|(_, forecast)| forecast);
-        let is_undecided =
-            self.has_unconfirmed_change || self.awaits_valid_runs || !self.forecasts.is_empty();
-        // More runs are useful if they can still lead to a pass, or else confirm a regression.
-        let may_pass = !forecasts().any(|forecast| forecast.is_futile);
-        is_undecided && (may_pass || forecasts().any(|forecast| forecast.would_fail))
+        self.outlook.is_undecided() && self.outlook.is_decidable()
     }
 
     /// Names the tolerances at which the undecided changes would probably pass.
     pub(super) fn describe_decidable_tolerances(&self) -> Option<String> {
-        let groups = run_result::group_by(&self.forecasts, |(measure, _)| Some(*measure));
+        let groups = run_result::group_by(&self.outlook.forecasts, |(measure, _)| Some(*measure));
         let flags = groups.into_iter().map(|(measure, forecasts)| {
             let tolerances = forecasts.iter().map(|(_, forecast)| forecast.tolerance);
             let percent = (100.0 * tolerances.fold(0.0, f64::max)).ceil();
@@ -127,6 +178,7 @@ impl Gate {
     }
 
     /// Adds the result of `compare` for each variant, because the default columns are only a selection of its metrics.
+    /// `reports` has the runs of each variant, by the levels of its row.
     pub(super) fn add_comparisons(
         &mut self,
         table: &Table,
@@ -135,69 +187,74 @@ impl Gate {
         stopping: Stopping,
     ) -> Vec<VariantComparison> {
         let pairs = Vec::from_iter(table.rows.iter().enumerate().filter_map(|(index, row)| {
-            let rows = [row.baseline_row?, index];
-            let [before, after] = rows.map(|row| reports.get(&table.rows[row].levels));
-            Some(rows).zip(before.zip(after))
+            let baseline = row.baseline_row?;
+            let before = reports.get(&table.rows[baseline].levels)?;
+            let after = reports.get(&row.levels)?;
+            Some(([baseline, index], before, after))
         }));
         let mut comparisons = Vec::new();
-        for &(rows, (before, after)) in &pairs {
+        for &(rows, before, after) in &pairs {
             let mut comparison =
                 compare_as_one_of(pairs.len(), stopping, before, after, tolerances);
             let [baseline, variant] = rows.map(|row| table.variant_name(&table.rows[row]));
-            for metric in comparison
-                .rows
-                .iter()
-                .filter(|metric| !metric.is_informational)
-            {
-                self.forecasts
-                    .extend(metric.forecast.map(|forecast| (metric.measure, forecast)));
-                self.has_unconfirmed_change |= matches!(metric.verdict, Verdict::Unconfirmed(_));
-            }
+            self.outlook.add_comparison(&comparison);
             let context = format!("with {variant}, compared with {baseline}");
-            // Taken before `fail_on_inconclusive`, so that mere noise yields a note instead of an inconclusive gate.
-            let outcome = comparison.outcome();
-            if outcome == Outcome::Passed {
-                // The note names only a few metrics, so those that worsened most come first.
-                comparison.rows.sort_by(|a, b| {
-                    let [a, b] = [a, b].map(|row| row.measure.sign() * row.change);
-                    b.total_cmp(&a)
-                });
-                comparison.fail_on_inconclusive();
-            }
-            let reason = comparison.inconclusive_reason();
-            let mut changes = comparison.rows_by_relevance();
-            match outcome {
-                Outcome::Failed => {
-                    changes.retain(|change| change.is_regression());
-                    self.regressed_measure = self
-                        .regressed_measure
-                        .or(changes.first().map(|change| change.measure));
-                    let regressions = changes.iter().filter_map(|change| {
-                        Some(format!(
-                            "{}: {}",
-                            change.title(),
-                            change.describe_regression()?
-                        ))
+            match comparison.outcome() {
+                Outcome::Failed => self.record_regression(&comparison, &context),
+                Outcome::Inconclusive => self.record_inconclusive(&comparison, &context),
+                Outcome::Passed => {
+                    // The note names only a few metrics, so those that worsened most come first.
+                    comparison.rows.sort_by(|a, b| {
+                        let [a, b] = [a, b].map(|row| row.measure.sign() * row.change);
+                        b.total_cmp(&a)
                     });
-                    let regressions = abbreviate_list(regressions.collect());
-                    self.regression
-                        .get_or_insert(format!("regression {context}, in {regressions}"));
+                    // This gives the comparison an inconclusive reason if noise could hide a regression. For the gate,
+                    // that reason is only a note.
+                    comparison.fail_on_inconclusive();
+                    self.record_noise(&comparison, &variant);
                 }
-                Outcome::Inconclusive => {
-                    let reason = reason.map_or_else(|| comparison.summary(), str::to_owned);
-                    self.inconclusive_reason
-                        .get_or_insert(format!("{context}, {reason}"));
-                }
-                _ if self.comparison_note.is_none() => {
-                    self.comparison_note = reason.map(|reason| format!("with {variant}, {reason}"));
-                    let undecided = changes.iter().find(|change| change.may_hide_regression);
-                    self.undecided_measure = undecided.map(|change| change.measure);
-                }
-                _ => {}
+                // Without a tolerance, a comparison completes instead of passing.
+                _ => self.record_noise(&comparison, &variant),
             }
             comparisons.push(VariantComparison { rows, comparison });
         }
         comparisons
+    }
+
+    fn record_regression(&mut self, comparison: &Comparison, context: &str) {
+        let mut changes = comparison.rows_by_relevance();
+        changes.retain(|change| change.is_regression());
+        self.regressed_measure = self
+            .regressed_measure
+            .or(changes.first().map(|change| change.measure));
+        let regressions = changes.iter().filter_map(|change| {
+            Some(format!(
+                "{}: {}",
+                change.title(),
+                change.describe_regression()?
+            ))
+        });
+        let regressions = abbreviate_list(regressions.collect());
+        self.regression
+            .get_or_insert(format!("regression {context}, in {regressions}"));
+    }
+
+    fn record_inconclusive(&mut self, comparison: &Comparison, context: &str) {
+        let reason = comparison.inconclusive_reason();
+        let reason = reason.map_or_else(|| comparison.summary(), str::to_owned);
+        self.inconclusive_reason
+            .get_or_insert(format!("{context}, {reason}"));
+    }
+
+    fn record_noise(&mut self, comparison: &Comparison, variant: &str) {
+        if self.comparison_note.is_some() {
+            return;
+        }
+        let reason = comparison.inconclusive_reason();
+        self.comparison_note = reason.map(|reason| format!("with {variant}, {reason}"));
+        let changes = comparison.rows_by_relevance();
+        let undecided = changes.iter().find(|change| change.may_hide_regression);
+        self.undecided_measure = undecided.map(|change| change.measure);
     }
 }
 
@@ -259,6 +316,7 @@ fn inconclusive_reason(
     })
 }
 
+/// Describes the undecided changes of the column with this index, if there are any.
 fn noise_note(
     table: &Table,
     index: usize,
@@ -272,7 +330,8 @@ fn noise_note(
             .filter(|effect| effect.may_hide_regression()),
     );
     let extent = advisor.describe(column, &undecided)?;
-    // Unless the first column has a significant change or a slope, the headline describes its noise.
+    // Unless the first column has a significant change or a slope, the headline (the table's first conclusion)
+    // describes its noise.
     let is_headline = index == 0
         && !effects.any(|effect| effect.is_worse() || effect.is_better())
         && slopes::describe(table, index).is_empty();
