@@ -1,4 +1,8 @@
 //! Tracks the time without values, and decides which statistics it affects.
+//!
+//! A *round* scrapes all instances of an observed component, such as its pods. The values come from kubelets, from
+//! `metrics.k8s.io`, or from the component itself. The *baseline* is the first reading, and the *work* is the measured load
+//! or benchmark. An affected statistic gets a *bound*: a label which says that the true value may be higher, lower or either.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +25,7 @@ pub(super) struct Gaps {
     pub(super) lost_seconds: f64,
     /// When the latest round without a failure ended, in seconds since the start of the period.
     pub(super) last_success: f64,
+    /// True if a peak may lie in a gap, or after the last reading of a pod.
     pub(super) may_hide_peak: bool,
     /// True if a pod ended before another had its first reading, so that no sum includes both.
     pub(super) may_hide_overlap: bool,
@@ -83,64 +88,118 @@ impl Recorder {
             .is_some_and(|age| *age > self.max_skew())
     }
 
+    /// True if the cached values are so old that a gauge may have peaked since.
+    fn misses_end(&self, quantity: Quantity) -> bool {
+        self.is_stale(&quantity) && self.gaps.max_age[&quantity] > MAX_DELAY_SECONDS
+    }
+
+    /// True if the baseline was taken too long after the start of the work.
+    fn misses_start(&self) -> bool {
+        self.gaps.start_skew > self.max_skew()
+    }
+
+    /// True if the baseline was too early, or the last reading too late.
+    fn includes_time_outside_work(&self) -> bool {
+        self.gaps.end_skew.max(-self.gaps.start_skew) > self.max_skew()
+    }
+
     /// True if a counter may include a significant increase from before the start or after the end.
-    fn has_excess(&self, quantity: Quantity) -> bool {
+    fn includes_increase_outside_work(&self, quantity: Quantity) -> bool {
         self.increase(quantity)
             .is_some_and(|increase| increase.has_excess)
     }
 
-    /// Returns whether the readings miss the start of the work, and whether they include time outside the work.
-    pub(super) fn skew(&self) -> (bool, bool) {
-        let tolerance = self.max_skew();
-        let excess = self.gaps.end_skew.max(-self.gaps.start_skew);
-        (self.gaps.start_skew > tolerance, excess > tolerance)
+    /// True if readings that every statistic of the quantity needs are absent.
+    fn lacks_readings(&self, quantity: Quantity) -> bool {
+        self.gaps.is_at_boundary || self.is_too_short() || self.gaps.missing.contains(&quantity)
+    }
+
+    /// The CPU time stands for all metrics of the process itself, which reveal its restarts.
+    fn has_process_metrics(&self) -> bool {
+        self.totals.contains_key(&Quantity::Cpu)
+    }
+
+    /// A pod's cgroup outlives its containers, but a process takes its last counts with it.
+    fn has_lost_process(&self) -> bool {
+        self.restarts > 0 && !self.reads_kubelets()
+    }
+
+    /// True if the counters include the increase during the gaps. Without the metrics of the process, a restart within a gap
+    /// goes unnoticed.
+    fn counters_bridge_gaps(&self) -> bool {
+        self.gaps.lost_seconds == 0.0 && self.has_process_metrics()
     }
 
     /// Without the metrics of the process, only a counter that was reset or has disappeared hints at a restart.
     pub(super) fn may_hide_restart(&self) -> bool {
         let totals = (self.gaps.missing.iter()).filter_map(|quantity| self.totals.get(quantity));
         let mut counters = totals.filter(|total| total.is_counter || total.histogram.is_some());
-        !self.totals.contains_key(&Quantity::Cpu) && counters.next().is_some()
+        !self.has_process_metrics() && counters.next().is_some()
+    }
+
+    fn count_may_be_too_low(&self, quantity: Quantity) -> bool {
+        self.lacks_readings(quantity)
+            || self.misses_start()
+            || self.has_lost_process()
+            || (self.gaps.are_long(self.elapsed) && !self.counters_bridge_gaps())
+            || self.is_stale(&quantity)
+    }
+
+    fn count_may_be_too_high(&self, quantity: Quantity) -> bool {
+        self.includes_time_outside_work() || self.includes_increase_outside_work(quantity)
+    }
+
+    /// True if the readings cover another time than the work, so that a rate may be wrong in either direction.
+    fn covers_other_period(&self, quantity: Quantity) -> bool {
+        self.lacks_readings(quantity) || self.misses_start() || self.includes_time_outside_work()
+    }
+
+    fn gauge_mean_is_partial(&self, quantity: Quantity) -> bool {
+        self.lacks_readings(quantity)
+            || self.misses_start()
+            || self.misses_end(quantity)
+            || self.gaps.are_long(self.elapsed)
+    }
+
+    fn instance_peak_may_be_too_low(&self, quantity: Quantity) -> bool {
+        // If the source reports its own peak memory, a gap cannot hide that peak.
+        let is_sampled = self.has_sampled_peak || quantity != Quantity::Memory;
+        // A component often stops responding, or is killed, at its peak. An endpoint does not report why its process ended.
+        let may_have_died_at_peak = self.oom_kills > 0 || self.has_lost_process();
+        let is_from_metrics_api = self.metrics_api_window.is_some();
+        let may_precede_baseline = self.gaps.start_skew > MAX_DELAY_SECONDS;
+        self.lacks_readings(quantity)
+            || self.misses_end(quantity)
+            || (self.gaps.may_hide_peak && is_sampled)
+            || may_have_died_at_peak
+            || is_from_metrics_api
+            || may_precede_baseline
+    }
+
+    /// True if a significant part of the memory growth may have occurred before the period.
+    fn growth_may_be_too_high(&self, quantity: Quantity) -> bool {
+        let total = self.totals.get(&quantity);
+        let early_rise = total.map_or(0.0, |total| total.early_rise);
+        self.memory_growth()
+            .is_some_and(|growth| early_rise > growth * MAX_GAP_RATIO)
     }
 
     pub(super) fn bounds(&self, quantity: Quantity) -> Bounds {
-        let gaps = &self.gaps;
-        let (is_late, has_excess) = self.skew();
-        let is_cut = gaps.is_at_boundary || self.is_too_short() || gaps.missing.contains(&quantity);
-        let has_long_gaps = gaps.are_long(self.elapsed);
-        // Without the metrics of the process, a restart within a gap goes unnoticed.
-        let bridges_gaps = gaps.lost_seconds == 0.0 && self.totals.contains_key(&Quantity::Cpu);
-        // A pod's cgroup outlives its containers, but a process takes its last counts with it.
-        let has_lost_process = self.restarts > 0 && !self.reads_kubelets();
-        let has_lost_counts = has_lost_process || (has_long_gaps && !bridges_gaps);
-        let lacks_counts = is_cut || is_late || has_lost_counts || self.is_stale(&quantity);
-        let lacks_end = self.is_stale(&quantity) && gaps.max_age[&quantity] > MAX_DELAY_SECONDS;
-        // A component often stops responding, or is killed, at its peak. An endpoint does not report why its process ended.
-        let lacks_peak = is_cut
-            || lacks_end
-            || (gaps.may_hide_peak && (self.has_sampled_peak || quantity != Quantity::Memory))
-            || self.oom_kills > 0
-            || has_lost_process
-            || self.metrics_api_window.is_some()
-            || gaps.start_skew > MAX_DELAY_SECONDS;
-        let count = bound(lacks_counts, has_excess || self.has_excess(quantity));
-        let lacks_total_peak = lacks_peak || gaps.may_hide_overlap;
-        let early_rise = self
-            .totals
-            .get(&quantity)
-            .map_or(0.0, |total| total.early_rise);
-        let has_early_growth = self
-            .memory_growth()
-            .is_some_and(|growth| early_rise > growth * MAX_GAP_RATIO);
-        let has_other_period = is_cut || is_late || has_excess;
+        let lacks_counts = self.count_may_be_too_low(quantity);
+        let lacks_instance_peak = self.instance_peak_may_be_too_low(quantity);
+        let lacks_total_peak = lacks_instance_peak || self.gaps.may_hide_overlap;
+        let count = bound(lacks_counts, self.count_may_be_too_high(quantity));
         Bounds {
             count,
-            rate: has_other_period.then_some(PARTIAL).or(count),
+            rate: self
+                .covers_other_period(quantity)
+                .then_some(PARTIAL)
+                .or(count),
             distribution: lacks_counts.then_some(PARTIAL),
-            gauge_mean: (is_cut || is_late || lacks_end || has_long_gaps).then_some(PARTIAL),
-            instance_peak: lacks_peak.then_some(AT_LEAST),
+            gauge_mean: self.gauge_mean_is_partial(quantity).then_some(PARTIAL),
+            instance_peak: lacks_instance_peak.then_some(AT_LEAST),
             peak: lacks_total_peak.then_some(AT_LEAST),
-            growth: bound(lacks_total_peak, has_early_growth),
+            growth: bound(lacks_total_peak, self.growth_may_be_too_high(quantity)),
         }
     }
 }
@@ -154,13 +213,14 @@ fn bound(may_be_too_low: bool, may_be_too_high: bool) -> Option<&'static str> {
     }
 }
 
-/// The label `bound` of each statistic of a quantity.
+/// The label `bound` of each statistic of a quantity. `None` if no gap affects the statistic.
 pub(super) struct Bounds {
     pub(super) count: Option<&'static str>,
     pub(super) rate: Option<&'static str>,
     pub(super) distribution: Option<&'static str>,
     pub(super) gauge_mean: Option<&'static str>,
     pub(super) instance_peak: Option<&'static str>,
+    /// The peak of the sum over all instances.
     pub(super) peak: Option<&'static str>,
     /// Only for memory.
     pub(super) growth: Option<&'static str>,
