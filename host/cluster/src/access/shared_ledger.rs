@@ -1,4 +1,7 @@
 //! Shares the [ledger](super::ledger) between the threads of a run, and announces its changes.
+//!
+//! The ledger records where the run may have objects. An *announcement* passes a [`CleanupScope`] to the listener: the
+//! namespaces and collections that a cleanup would have to search.
 
 use std::fmt;
 
@@ -11,10 +14,16 @@ type Listener = Box<dyn Fn(&CleanupScope) + Send + Sync>;
 /// The ledger of a run in progress. It announces its changes, so that another process can clean up after a SIGKILL.
 #[derive(Default)]
 pub struct SharedLedger {
-    /// The ledger, and the latest announcement.
-    state: Mutex<(Ledger, CleanupScope)>,
+    state: Mutex<State>,
     listener: Option<Listener>,
     upserts: Mutex<Upserts>,
+}
+
+#[derive(Default)]
+struct State {
+    ledger: Ledger,
+    /// The latest announcement.
+    announced: CleanupScope,
 }
 
 impl SharedLedger {
@@ -26,15 +35,18 @@ impl SharedLedger {
         }
     }
 
+    /// Applies `change`, and announces the cleanup scope if it has changed.
     pub fn update(&self, change: impl FnOnce(&mut Ledger)) {
-        let (ledger, announced) = &mut *self.state.lock();
-        let (revision, missing_reports) = (ledger.revision, ledger.missing_reports);
+        let State { ledger, announced } = &mut *self.state.lock();
+        let (old_revision, old_missing_reports) = (ledger.revision, ledger.missing_reports);
         change(ledger);
-        // A truncated scope includes the whole cluster, and only the reports of runners can reduce it.
-        let is_final = announced.is_truncated && ledger.missing_reports == missing_reports;
+        // A scope that exceeded its size limits is truncated, and includes the whole cluster, so it cannot grow. It can shrink
+        // only when a runner group reports the collections that it really used, which changes `missing_reports`.
+        let stays_whole_cluster =
+            announced.is_truncated && ledger.missing_reports == old_missing_reports;
         if let Some(listener) = &self.listener
-            && ledger.revision != revision
-            && !is_final
+            && ledger.revision != old_revision
+            && !stays_whole_cluster
         {
             let scope = CleanupScope::of_run(ledger);
             if scope != *announced {
@@ -46,7 +58,7 @@ impl SharedLedger {
 
     /// Every creation of the run waits until the guard is dropped. Use [`Self::update`] for changes.
     pub(crate) fn read(&self) -> MappedMutexGuard<'_, Ledger> {
-        MutexGuard::map(self.state.lock(), |(ledger, _)| ledger)
+        MutexGuard::map(self.state.lock(), |state| &mut state.ledger)
     }
 
     pub fn snapshot(&self) -> Ledger {

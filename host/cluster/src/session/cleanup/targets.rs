@@ -1,7 +1,8 @@
 //! Derives from the ledger which kinds a cleanup lists, and in which namespaces.
 //!
 //! The *ledger* is the run's record of the collections in which it may have objects. Each entry names its writer, such as
-//! the session, a load or a runner.
+//! the session (the set-up or a benchmark), a load or a runner. A *collection* is the objects of one resource in one
+//! namespace. The *run label* marks the objects of the run.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,7 +40,7 @@ pub(super) struct ListScope {
 pub(super) struct Targets {
     /// By the name of the resource, such as `deployments.apps`.
     pub(super) kinds: BTreeMap<String, Target>,
-    /// The collections of the ledger whose kind the discovery does not show.
+    /// The collections of the ledger whose kind the discovery does not show, as resource and namespace.
     pub(super) unresolved: Vec<(Arc<Resource>, String)>,
 }
 
@@ -67,7 +68,10 @@ pub(super) fn find(objects: &RunObjects, discovered: &[Resource]) -> Targets {
     }
     for entry in objects.ledger.entries() {
         let is_of_load = entry.writer != Writer::Session && objects.includes(entry.writer);
-        if is_of_load && entry.creations >= Creations::Possible {
+        // This is wider than `may_have_objects`. It includes a collection for which a runner had a grant, but which no runner
+        // has reported as used. The cleanup still searches that collection, but does not mark it as `is_in_ledger`.
+        let is_worth_listing = entry.creations >= Creations::Possible;
+        if is_of_load && is_worth_listing {
             targets.add_load_entry(&entry, discovered);
         }
     }
@@ -101,6 +105,7 @@ impl Targets {
         }
         let has_scope = |namespace: &str| resource.namespaced || namespace == WHOLE_CLUSTER;
         if objects.includes(Writer::Runner) {
+            // A collection has no entry if a runner's grant has a wildcard, or if a load used too many kinds to record.
             for namespace in objects.ledger.unnamed_collections(resource) {
                 if has_scope(namespace) {
                     self.ensure_scope(resource, namespace).is_in_ledger = true;
@@ -122,9 +127,11 @@ impl Targets {
             version,
             ..
         } = &**entry.resource;
+        // A runner's grant names no API version, so only the discovery can tell where to list its resource.
+        let has_version = !version.is_empty();
         let resource = match discovered.iter().find(|found| found.is(group, plural)) {
             Some(found) => Arc::new(found.clone()),
-            None if !version.is_empty() => Arc::clone(entry.resource),
+            None if has_version => Arc::clone(entry.resource),
             None if entry.may_have_objects => {
                 let collection = (Arc::clone(entry.resource), entry.namespace.to_owned());
                 return self.unresolved.push(collection);
