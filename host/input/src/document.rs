@@ -1,4 +1,16 @@
 //! Parses YAML and records the source position of each value.
+//!
+//! Parsing can lose the *source text* of an unquoted scalar: `1.30` becomes the number 1.3, which is written as `1.3`.
+//! That is wrong for a version or a label value, so the parsers keep the text where they can. Elsewhere, warnings report the
+//! *changed digits*.
+//!
+//! | input | parser | keeps the source text |
+//! | --- | --- | --- |
+//! | a profile, or another file with requests | `Document::parse`, `yaml_to_json` | in requests and awaited values |
+//! | the configuration of the `request` generator | `request_to_json` | in that request |
+//! | the configuration of another plugin | `Document::parse_plain`, `config_to_json` | no |
+//! | the file of another tool | `Document::read_with_rules` | no |
+//! | text for a Rust type | `from_yaml` | as the type determines |
 
 mod diagnostic;
 mod field_reader;
@@ -38,12 +50,13 @@ pub struct Document {
 }
 
 impl Document {
-    /// With `lenient`, the last of duplicate keys wins, as in kperf.
+    /// Keeps the source text of the scalars in requests. With `lenient`, the last of duplicate keys wins, as in kperf.
     pub(super) fn parse(text: &str, file: &Path, lenient: bool) -> Result<Self, ProfileError> {
         Self::parse_with(text, file, lenient, request_scalars::keep_text)
     }
 
-    /// Like [`Self::parse`], for values that are stored, or in which the key `requests` may have any meaning.
+    /// Like [`Self::parse`], but does not keep the source text in requests. Use it for values that are stored, or in which
+    /// the key `requests` may have any meaning.
     pub(super) fn parse_plain(
         text: &str,
         file: &Path,
@@ -56,7 +69,7 @@ impl Document {
         text: &str,
         file: &Path,
         lenient: bool,
-        edit: fn(&mut Node),
+        keep_source_text: fn(&mut Node),
     ) -> Result<Self, ProfileError> {
         let in_file = |problem: Problem| Problem {
             file: Some(file.to_owned()),
@@ -75,7 +88,7 @@ impl Document {
         if let Some(root) = &mut root {
             inline_manifests::resolve_typed_fields(root);
             keep_names_of_levels(root);
-            edit(root);
+            keep_source_text(root);
         }
         let value = root.as_ref().map(|root| node_to_yaml(root, lenient));
         let document = Self {
@@ -200,7 +213,8 @@ impl Document {
         warnings
     }
 
-    /// Warns about each top-level number that loses its text, for a reader that receives only parsed values.
+    /// Warns about each top-level number whose digits change, for a reader that receives only parsed values. Ignores the
+    /// numbers inside lists and mappings, which `changed_digits` checks.
     pub fn changed_digit_warnings(&self) -> Vec<Problem> {
         let message = "the value is parsed as a number, and is written with other digits (1.30 becomes 1.3); \
                        write the shortest form of a number, or put text in quotes";
@@ -214,15 +228,18 @@ impl Document {
             .collect()
     }
 
-    /// Warns about the first number in a list or mapping that loses its text, unless an override has replaced the
+    /// Warns about the first number inside a list or mapping whose digits change, unless an override has replaced the
     /// container. The message does not quote the value, which may be a secret.
     pub(super) fn changed_digits(&self, path: &str, container: &Yaml) -> Option<Problem> {
         if !container.is_sequence() && !container.is_mapping() {
             return None;
         }
         let (_, node) = self.find_node(path)?;
-        let number =
-            find_changed_number(node).filter(|_| node_to_yaml(node, false) == *container)?;
+        let number = find_changed_number(node)?;
+        let is_overridden = node_to_yaml(node, false) != *container;
+        if is_overridden {
+            return None;
+        }
         let message = "inside a list or mapping, a number is written with other digits (1.30 becomes 1.3); \
                        write the shortest form of a number, or put text in quotes";
         Some(Problem {
@@ -284,6 +301,7 @@ impl Document {
     }
 }
 
+/// Returns the first number at or below `node` that is written differently after parsing, such as `1.30`.
 fn find_changed_number(node: &Node) -> Option<&Node> {
     match &node.content {
         Content::Scalar(scalar) => {
@@ -401,8 +419,8 @@ pub fn config_to_json(text: &str) -> Result<Value, ProfileError> {
 
 /// Parses the configuration of the `request` generator, which keeps the text of its scalars as in a profile.
 pub fn request_to_json(text: &str) -> Result<Value, ProfileError> {
-    let edit = request_scalars::keep_text_in_request;
-    into_json(Document::parse_with(text, Path::new(""), false, edit))
+    let keep_text = request_scalars::keep_text_in_request;
+    into_json(Document::parse_with(text, Path::new(""), false, keep_text))
 }
 
 fn into_json(document: Result<Document, ProfileError>) -> Result<Value, ProfileError> {

@@ -182,7 +182,7 @@ impl Profile {
         }
         let mut resolver = Resolver {
             profile: self,
-            is_first: true,
+            is_first_on_connections: true,
             problems: Vec::new(),
             warnings: Vec::new(),
         };
@@ -190,10 +190,9 @@ impl Profile {
         let mut load_connections = Vec::new();
         let mut phases = Vec::with_capacity(self.specs.len());
         for (index, spec) in self.specs.iter().enumerate() {
-            // `None` stands for `auto`.
             let spec_conns = resolver.conns(spec);
             let shared_conns = *first_conns.get_or_insert(spec_conns);
-            if let Some(conns) = shared_conns {
+            if let ConnCount::Fixed(conns) = shared_conns {
                 resolver.warn_if_kperf_is_slower(spec, conns);
             }
             let name = spec.phase_name(index, self.specs.len());
@@ -203,10 +202,13 @@ impl Profile {
             }
             let phase = resolver.phase(name, spec);
             match self.order {
-                PhaseOrder::Sequential => resolver.is_first = false,
+                PhaseOrder::Sequential => resolver.is_first_on_connections = false,
                 PhaseOrder::Concurrent => load_connections.push(Connections {
-                    count: spec_conns.unwrap_or_else(|| auto_conns(&phase, DEFAULT_MAX_STREAMS)),
-                    is_auto: spec_conns.is_none(),
+                    count: match spec_conns {
+                        ConnCount::Fixed(count) => count,
+                        ConnCount::Auto => auto_conns(&phase, DEFAULT_MAX_STREAMS),
+                    },
+                    is_auto: spec_conns == ConnCount::Auto,
                     content_type: spec.content_type.unwrap_or(ContentType::Json),
                     disable_http2: spec.disable_http2.unwrap_or(false),
                 }),
@@ -237,8 +239,11 @@ impl Profile {
             .iter()
             .map(|phase| auto_conns(phase, DEFAULT_MAX_STREAMS));
         let mut resolved = ResolvedProfile {
-            conns: conns.or(auto_counts.max()).unwrap_or(1),
-            has_auto_conns: conns.is_none(),
+            conns: match conns {
+                ConnCount::Fixed(count) => count,
+                ConnCount::Auto => auto_counts.max().unwrap_or(1),
+            },
+            has_auto_conns: conns == ConnCount::Auto,
             content_type: content_type.unwrap_or(ContentType::Json),
             disable_http2: disable_http2.unwrap_or(false),
             load_connections,
@@ -311,23 +316,31 @@ impl Profile {
     }
 }
 
+/// The value of `conns` after flags, defaults and validation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConnCount {
+    Auto,
+    Fixed(u32),
+}
+
+/// Resolves the specs one after another, and collects their problems.
 struct Resolver<'a> {
     profile: &'a Profile,
-    /// Whether the current spec is the first on its connections.
-    is_first: bool,
+    /// True for the first of sequential specs, which share their connections. True for every concurrent load, because
+    /// each has its own connections.
+    is_first_on_connections: bool,
     problems: Vec<Problem>,
     warnings: Vec<Warning>,
 }
 
 /// The checks run in the same order as in kperf.
 impl Resolver<'_> {
-    /// Returns `None` for `auto`.
-    fn conns(&mut self, spec: &LoadSpec) -> Option<u32> {
+    fn conns(&mut self, spec: &LoadSpec) -> ConnCount {
         let flag = self.profile.flags.conns;
         if flag.or(spec.conns) == Some(CountOrAuto::Auto) {
-            return None;
+            return ConnCount::Auto;
         }
-        Some(self.count(spec, "conns", flag, spec.conns, MAX_CONNS))
+        ConnCount::Fixed(self.count(spec, "conns", flag, spec.conns, MAX_CONNS))
     }
 
     fn phase(&mut self, name: String, spec: &LoadSpec) -> PhaseConfig {
@@ -371,7 +384,7 @@ impl Resolver<'_> {
             Growth::Fixed => self.count(spec, "client", flags.client, spec.client, MAX_CLIENTS),
             Growth::Clients | Growth::ClientsAndConnections => MAX_AUTO_CLIENTS,
         };
-        if !self.has_defaults(spec) && spec.content_type.is_none() {
+        if !self.may_omit_keys(spec) && spec.content_type.is_none() {
             self.add_key_problem(
                 spec,
                 "contentType",
@@ -391,10 +404,12 @@ impl Resolver<'_> {
         }
     }
 
-    fn has_defaults(&self, spec: &LoadSpec) -> bool {
-        self.is_first || !self.follows_kperf(spec)
+    /// Whether `conns`, `client` and `contentType` have defaults in this spec. kperf requires them in later specs.
+    fn may_omit_keys(&self, spec: &LoadSpec) -> bool {
+        self.is_first_on_connections || !self.follows_kperf(spec)
     }
 
+    /// Whether kperf's rules apply: one of kperf's commands runs the profile, and the spec has only kperf's keys.
     fn follows_kperf(&self, spec: &LoadSpec) -> bool {
         self.profile.has_kperf_defaults && !spec.extends_kperf()
     }
@@ -402,7 +417,7 @@ impl Resolver<'_> {
     /// Determines what is added on demand. The connections are those of the first spec.
     fn growth(&self, spec: &LoadSpec, pacing: &Pacing) -> Growth {
         let Profile { flags, specs, .. } = self.profile;
-        let first = specs.first().filter(|_| !self.is_first);
+        let first = specs.first().filter(|_| !self.is_first_on_connections);
         let conns = flags.conns.or(first.unwrap_or(spec).conns);
         let is_on_demand = match (flags.client, spec.client) {
             (Some(count), _) => count == CountOrAuto::Auto,
@@ -427,7 +442,7 @@ impl Resolver<'_> {
         let first_rate = self.profile.specs.first().map_or(0.0, rate);
         let max_rate = first_rate * f64::from(conns);
         let is_slower = rate(spec) > max_rate || rate(spec) == 0.0;
-        if !self.is_first
+        if !self.is_first_on_connections
             && first_rate > 0.0
             && is_slower
             // kperf rejects a later spec without `client`.
@@ -449,7 +464,7 @@ impl Resolver<'_> {
         let from_flag = flags.total.is_some();
         let mut total = flags.total.or(spec.total).unwrap_or(0);
         let signed_duration = flags.duration.or(spec.duration).unwrap_or_default();
-        if self.is_first && !from_flag && total == 0 && signed_duration.is_zero() {
+        if self.is_first_on_connections && !from_flag && total == 0 && signed_duration.is_zero() {
             total = DEFAULT_TOTAL;
             if flags.duration.or(spec.duration).is_some() {
                 let message = format!(
@@ -471,7 +486,7 @@ impl Resolver<'_> {
             let message = format!("total requires > 0: {total} or duration > 0s: {seconds}");
             self.add_problem(spec, key, from_flag, message);
         }
-        if self.is_first && total > 0 && !duration.is_zero() {
+        if self.is_first_on_connections && total > 0 && !duration.is_zero() {
             let message = format!(
                 "both total:{total} and duration:{} are set, so the duration has no effect; remove one of them",
                 duration.as_secs_f64()
@@ -499,7 +514,7 @@ impl Resolver<'_> {
         let [flag, from_spec] = [flag, from_spec].map(|count| count?.fixed());
         let value = match (flag, from_spec.unwrap_or(0)) {
             (Some(value), _) => value,
-            (None, 0) if self.has_defaults(spec) => 1,
+            (None, 0) if self.may_omit_keys(spec) => 1,
             (None, value) => value,
         };
         if value <= 0 {

@@ -1,4 +1,7 @@
 //! Finds the variables that a setting changes, and that nothing reads.
+//!
+//! A *setting* is an override such as `--set name=value`. A *literal manifest* is an entry of `setup` with `literal: true`,
+//! in which no variables are substituted.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -26,6 +29,7 @@ impl Settings {
             return BTreeMap::new();
         }
         let substituted = SubstitutedParts::new(&self.file);
+        // The first scan decides which variables are unread, from the files as the run uses them.
         let mut texts = substituted.texts(declared, opened);
         while !unread.is_empty()
             && let Some(text) = texts.next()
@@ -33,7 +37,8 @@ impl Settings {
             let used = used_in(&text, declared);
             unread.retain(|name, _| !used.contains(*name));
         }
-        // The values that settings have replaced show whether the file used a variable before the overrides.
+        // The second scan only selects the wording. It includes the values that settings have replaced, and so shows whether
+        // the file used a variable before the overrides.
         let replaced = (self.assignments.iter()).map(|assignment| assignment.replaced.clone());
         let written = Value::from_iter(replaced.chain([substituted.content.clone()])).to_string();
         let used_as_written = used_in(&written, declared);
@@ -60,15 +65,15 @@ struct SubstitutedParts {
     /// The run's file without its literal manifests.
     content: Value,
     has_literal_manifests: bool,
-    /// The files that are used only as literal manifests.
-    literal_files: Vec<PathBuf>,
+    /// The files and directories that are used only as literal manifests.
+    literal_paths: Vec<PathBuf>,
 }
 
 impl SubstitutedParts {
     fn new(file: &InputFile) -> Self {
         let mut content = Value::clone(&file.content);
         let text = content.to_string();
-        let (mut has_literal_manifests, mut literal_files) = (false, Vec::new());
+        let (mut has_literal_manifests, mut literal_paths) = (false, Vec::new());
         for pointer in ["/setup", "/loadProfile/setup"] {
             let entries = content.pointer_mut(pointer).and_then(Value::as_array_mut);
             for entry in entries
@@ -78,20 +83,21 @@ impl SubstitutedParts {
             {
                 has_literal_manifests = true;
                 entry["manifest"] = Value::Null;
+                // If the path occurs anywhere else in the run's file, it may be a template there, so it is still scanned.
                 let is_only_use = |path: &&str| text.matches(path).count() == 1;
                 let path = entry["file"].as_str().filter(is_only_use);
                 let path = path.map(|path| parent_dir(&file.path).join(path));
-                literal_files.extend(path.and_then(|path| path.canonicalize().ok()));
+                literal_paths.extend(path.and_then(|path| path.canonicalize().ok()));
             }
         }
         Self {
             content,
             has_literal_manifests,
-            literal_files,
+            literal_paths,
         }
     }
 
-    /// Reads the files only on demand.
+    /// Returns the texts that may use variables: the run's file, then each opened file. Reads the files only on demand.
     fn texts(
         &self,
         declared: &Map<String, Value>,
@@ -113,7 +119,9 @@ impl SubstitutedParts {
         });
         let is_template = |path: &PathBuf| {
             let canonical = path.canonicalize().unwrap_or_default();
-            path.is_file() && !(self.literal_files.iter()).any(|file| canonical.starts_with(file))
+            // A literal path may be a directory, so it is matched as a prefix.
+            let is_inside = |literal: &PathBuf| canonical.starts_with(literal);
+            path.is_file() && !self.literal_paths.iter().any(is_inside)
         };
         let templates = (opened.paths().into_iter())
             .filter(is_template)

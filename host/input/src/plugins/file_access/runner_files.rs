@@ -44,8 +44,10 @@ impl FileAccess {
         }
     }
 
-    /// The access of a generator. In a runner group, only built-in generators may read files, because a runner cannot
-    /// search its copies for the launcher's credentials.
+    /// The access of a generator. In a runner group, only built-in generators may read files.
+    ///
+    /// A third-party plugin must never receive the user's credentials, so the host scans every file that such a plugin
+    /// reads for them. A runner does not know the launcher's credentials, so it could not scan its copies.
     pub fn for_generator(&self, plugin: &Plugin) -> Self {
         match self.group {
             Some(_) if !plugin.is_trusted() => Self::none(),
