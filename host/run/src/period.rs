@@ -1,5 +1,18 @@
 //! The measured period of a run. The metrics of the API servers, of the observed components and from Prometheus all cover
 //! this period, so the set-up, the warm-up and the cleanup are outside them.
+//!
+//! # Lifecycle
+//!
+//! Usually the workload calls [`Period::open`], which takes the *baselines* (the first values of the metrics), and the driver
+//! calls [`Period::close`]. The launcher of a runner group opens the period with [`Period::open_at`].
+//!
+//! The host cannot always know whether a benchmark's next activity is set-up, measured work or cleanup. So both ends of the
+//! period can be provisional:
+//!
+//! | provisional step | to make it count | to undo it |
+//! | --- | --- | --- |
+//! | `open_provisionally` | `confirm_start` | `cancel_start`, then open again |
+//! | `close_provisionally` | `close` | `resume` |
 
 use std::{
     sync::{Arc, OnceLock},
@@ -70,8 +83,8 @@ impl Period {
         self.confirm_start();
     }
 
-    /// Like [`Self::open`], if the next activity may still be set-up. Profiles and aborts wait until the start is
-    /// confirmed, or the period is opened again.
+    /// Like [`Self::open`], if the next activity may still be set-up. The components' pprof profiles do not start, and
+    /// their thresholds cannot abort the run, until [`Self::confirm_start`] or [`Self::open`] follows.
     pub async fn open_provisionally(&self, opening: Opening) {
         let servers = self.servers.get();
         let mut scheduled = None;
@@ -99,6 +112,7 @@ impl Period {
         self.bounds.lock().start = SystemTime::now();
     }
 
+    /// Starts the components' pprof profiles, and lets their thresholds abort the run.
     pub fn confirm_start(&self) {
         if let Some(components) = &self.components {
             components.confirm_start(&self.thresholds);
@@ -138,6 +152,7 @@ impl Period {
         }
     }
 
+    /// Undoes [`Self::close_provisionally`], because more measured work follows.
     pub fn resume(&self) {
         self.bounds.lock().end = None;
         if let Some(components) = &self.components {
@@ -148,7 +163,7 @@ impl Period {
         }
     }
 
-    /// Does not wait for the last values. Only the first call has an effect.
+    /// Ends the period. Does not wait for the last values. Only the first call has an effect.
     pub fn close(&self) {
         self.bounds.lock().end.get_or_insert_with(SystemTime::now);
         if let Some(components) = &self.components {
@@ -164,6 +179,7 @@ impl Period {
         };
     }
 
+    /// Returns the start and the end. While the period is open, the end is now.
     pub fn bounds(&self) -> (SystemTime, SystemTime) {
         let Bounds { start, end } = *self.bounds.lock();
         (start, end.unwrap_or_else(SystemTime::now))
