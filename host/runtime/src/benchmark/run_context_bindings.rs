@@ -1,4 +1,6 @@
 //! `kperf:benchmark/run`: files, programs, time, progress and results of the run.
+//!
+//! A plugin calls the functions of this WIT interface on its `Guest`, which passes each call to the host's `RunHost`.
 
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
@@ -13,6 +15,7 @@ use crate::{
 };
 
 host_functions! {
+    // Methods of the trait `RunHost`. The macro forwards the WIT function of the same name to each.
     RunHost for run {
         read_file(path: String) -> Result<String, Failure>;
         describe_setup() -> SetupSummary;
@@ -42,11 +45,13 @@ host_functions! {
         report_finding(severity: String, code: String, message: String) -> ();
         report_finding_about(subject: String, severity: String, code: String, message: String) -> ();
     }
+    // More methods of `RunHost`, which the macro does not forward to. The code below calls them.
     also {
         start_program(command: Vec<String>, expand: bool) -> Result<Box<dyn ProgramHandle>, Failure>;
         now_ns() -> u64;
         evaluate(part: Part, thresholds: Vec<String>) -> Result<Vec<Evaluation>, Failure>;
     }
+    // The WIT functions that `Guest` implements by hand.
     impl {
         async fn now_ns(&mut self) -> wasmtime::Result<u64> {
             // Do not use `Guest::host` here: a loop that only reads the clock must count as computing.
@@ -56,7 +61,7 @@ host_functions! {
             })
         }
 
-        // The WIT's `judge` is like `evaluate`, but has only a pass flag for a status; see also `Part::is_whole`.
+        // The predecessor of the WIT's `evaluate`. It returns only a pass flag instead of a status.
         async fn judge(
             &mut self,
             part: String,
@@ -68,6 +73,7 @@ host_functions! {
             Ok(evaluations.map(|evaluations| evaluations.into_iter().map(to_judged).collect()))
         }
 
+        // The WIT's `evaluate`. Unlike `RunHost::evaluate`, it takes `since`: an earlier reading of the API servers' metrics.
         async fn evaluate(
             &mut self,
             part: String,
@@ -85,11 +91,13 @@ host_functions! {
 #[derive(Debug)]
 pub struct Part {
     pub name: String,
-    /// True if the part includes its later stages, and server metrics must cover all of it.
+    /// True for the WIT's `evaluate`, false for `judge`. If true, the part also includes the loads and bulk operations named
+    /// `NAME: STAGE`, and server metrics that cover only some of the part are marked as bounds.
     pub is_whole: bool,
 }
 
 impl Guest {
+    /// With `since`, the reading evaluates the thresholds, and adds the API servers' metrics since it was taken.
     async fn evaluate_part(
         &mut self,
         part: Part,
