@@ -85,6 +85,9 @@ pub fn scan(text: &str) -> Scan<'_> {
 
 /// Reads the indented object at the start of a text, skipping stderr lines that a container log may have interleaved
 /// with it. Also returns the text after the object.
+///
+/// Between its braces, all lines of such an object are indented. Returns `None` if an unindented line may belong to the
+/// object, because skipping that line could yield valid JSON with wrong or missing values.
 fn read_interleaved_object(text: &str) -> Option<(String, &str)> {
     let is_json = |text: &str| serde_json::from_str::<IgnoredAny>(text).is_ok();
     let mut lines = text.split_inclusive('\n');
@@ -100,10 +103,12 @@ fn read_interleaved_object(text: &str) -> Option<(String, &str)> {
                 let tail = text.get(end + 1..)?;
                 return is_json(&object).then_some((object, tail));
             }
+            // Another object starts before this one has ended.
             "{" => return None,
             _ if line.starts_with([' ', '\t']) => object.push_str(line),
+            // A line that is complete JSON, such as `{"ts":1}`, is a structured log line and not a fragment.
             other if is_json_fragment(other) && !is_json(other) => return None,
-            _ => {}
+            _log_line => {}
         }
         end += line.len();
     }
@@ -111,7 +116,9 @@ fn read_interleaved_object(text: &str) -> Option<(String, &str)> {
 }
 
 /// True if an unindented line appears to belong to an object. Log lines also contain quotes and braces, but only after
-/// some words or after `key=`.
+/// some words or after `key=`: `W0302 no file "a": b`.
+///
+/// A final comma suggests that a line of the object follows a log message without a line feed: `some message  "b": 2,`.
 fn is_json_fragment(line: &str) -> bool {
     line.split_once(['"', '{', '}']).is_some_and(|(before, _)| {
         let is_log = before.contains('=') || before.split_whitespace().nth(1).is_some();

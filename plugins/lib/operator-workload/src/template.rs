@@ -1,4 +1,6 @@
 //! Manifests and patches with variables, which are rendered once for each object.
+//!
+//! A *class* is a group of objects in the operator file that share a manifest.
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::{ObjectValues, Variables, derive_seed};
@@ -7,7 +9,8 @@ use workload::manifest;
 
 use crate::names::code;
 
-/// As for the objects of `setup`. kube-apiserver accepts 3 MiB by default.
+/// The maximum size of a rendered object. The host has the same limit for the objects of `setup`.
+/// kube-apiserver accepts 3 MiB by default.
 const MAX_OBJECT_MIB: u64 = 16;
 
 /// The values that all templates of a class share.
@@ -47,13 +50,15 @@ impl Template {
         Ok(template)
     }
 
-    /// Reads the manifest of the measured objects.
+    /// Reads the manifest of the measured objects from the keys `manifest` (`content`) and `file`.
+    ///
+    /// The user sets one of the keys. Both are set if the host has already read the file into `manifest`.
     pub(crate) fn load(
-        inline: Option<&Map<String, Value>>,
+        content: Option<&Map<String, Value>>,
         file: Option<&str>,
         renderer: &Renderer<'_>,
     ) -> Result<Self, Failure> {
-        let template = match (inline, file) {
+        let template = match (content, file) {
             (Some(inline), None) => Self::new("manifest", inline.clone().into(), renderer)?,
             (Some(read_by_host), Some(_)) => {
                 Self::new("file", read_by_host.clone().into(), renderer)?
@@ -66,7 +71,7 @@ impl Template {
                     .map_err(|reason| invalid(format!("{file} {reason}")))?;
                 Self::new("file", document, renderer)?
             }
-            _ => {
+            (None, None) => {
                 return Err(Failure::invalid_config(
                     (renderer.key)("manifest"),
                     "set either `manifest` or `file`",
@@ -100,7 +105,8 @@ impl Template {
         Ok(rendered)
     }
 
-    /// Rejects an unknown kind, and makes `namespace` the default of a namespaced kind. It is empty if the run has no namespace.
+    /// Rejects an unknown kind, and makes `namespace` the default of a namespaced kind. `namespace` is empty if the run
+    /// has none.
     pub(crate) fn resolve_kind(
         &mut self,
         namespace: &str,
@@ -119,12 +125,9 @@ impl Template {
     /// Returns the namespace of all objects, or `None` if they have none or it depends on the object.
     pub(crate) fn namespace(&self) -> Option<String> {
         let source = json!([self.source["metadata"]["namespace"]]);
-        let is_per_object = self
-            .variables
-            .substitute(&source, None)
-            .ok()?
-            .to_string()
-            .contains('$');
+        // Without an object, only the per-object variables such as `$index` remain unsubstituted.
+        let substituted = self.variables.substitute(&source, None).ok()?;
+        let is_per_object = substituted.to_string().contains('$');
         let (namespace, _) = identity(&self.render(0).ok()?);
         (!is_per_object && !namespace.is_empty()).then_some(namespace)
     }

@@ -20,8 +20,11 @@ pub enum Task {
     Gather,
 }
 
-/// The sync latency of each load balancer, if known, by namespace and name.
-pub(crate) type SyncLatencies = BTreeMap<(String, String), Option<u64>>;
+/// The namespace and the name of a Service.
+type ServiceKey = (String, String);
+
+/// The sync latency of each load balancer, if known.
+pub(crate) type SyncLatencies = BTreeMap<ServiceKey, Option<u64>>;
 
 impl Task {
     pub(super) fn read(action: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
@@ -66,6 +69,7 @@ impl Task {
     }
 }
 
+/// Excludes a node, waits until every load balancer is updated, and includes the node again.
 async fn measure(
     selector: &Selector,
     timeout_ns: u64,
@@ -97,6 +101,7 @@ async fn measure(
             let poll = |_| {
                 for (service, seen_ns) in updates.updated_services() {
                     if waiting.remove(&service).is_some() {
+                        // The latency is unknown if the time precedes the start, as `UNKNOWN_TIME_NS` does.
                         latencies.insert(service, seen_ns.checked_sub(start_ns));
                     }
                 }
@@ -130,10 +135,14 @@ async fn measure(
 const INVOLVED_OBJECT: usize = 0;
 const COUNT: usize = 1;
 
+/// Stands for the time of an update that the watch did not see as it happened. It is the start of the run.
+const UNKNOWN_TIME_NS: u64 = 0;
+
 /// Watches the events that a cloud controller emits after it has updated a load balancer's nodes.
 struct UpdateEvents {
     events: Tracker,
     /// The `count` of each event that existed at the start. A recurring event is not recreated; its count increases.
+    /// A tracker returns its records in the order first seen, including deleted objects, so each event keeps its index.
     initial_counts: Vec<Value>,
 }
 
@@ -153,18 +162,20 @@ impl UpdateEvents {
         })
     }
 
-    /// Returns the namespace, name and update time of each Service updated since the start. The time is 0 if unknown.
-    fn updated_services(&self) -> impl Iterator<Item = ((String, String), u64)> {
+    /// Returns each Service that was updated since the start, with the time of the update or [`UNKNOWN_TIME_NS`].
+    fn updated_services(&self) -> impl Iterator<Item = (ServiceKey, u64)> {
         self.events
             .all_records()
             .enumerate()
             .filter_map(|(index, event)| {
                 let seen_ns = match self.initial_counts.get(index) {
+                    // A new event. Its only timestamp is that of the milestone `seen`.
                     None => event
                         .timestamps
                         .first()
                         .filter(|stamp| stamp.exact)
-                        .map_or(0, |stamp| stamp.received_ns),
+                        .map_or(UNKNOWN_TIME_NS, |stamp| stamp.received_ns),
+                    // An old event has recurred. Its timestamp is that of the first occurrence, so use the time of this poll.
                     Some(count) if *count != capture(&event, COUNT) => run::now_ns(),
                     Some(_) => return None,
                 };
@@ -175,6 +186,7 @@ impl UpdateEvents {
     }
 }
 
+/// Returns the selected Services of type `LoadBalancer`, each without a latency.
 fn load_balancers(selector: &Selector) -> Result<SyncLatencies, Failure> {
     let scope = Scope::namespace(&selector.namespace);
     let scope = scope.labels(&selector.labels).fields(&selector.fields);
