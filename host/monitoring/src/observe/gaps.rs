@@ -94,12 +94,12 @@ impl Recorder {
     }
 
     /// True if the baseline was taken too long after the start of the work.
-    fn misses_start(&self) -> bool {
+    pub(super) fn misses_start(&self) -> bool {
         self.gaps.start_skew > self.max_skew()
     }
 
     /// True if the baseline was too early, or the last reading too late.
-    fn includes_time_outside_work(&self) -> bool {
+    pub(super) fn covers_extra_time(&self) -> bool {
         self.gaps.end_skew.max(-self.gaps.start_skew) > self.max_skew()
     }
 
@@ -146,12 +146,12 @@ impl Recorder {
     }
 
     fn count_may_be_too_high(&self, quantity: Quantity) -> bool {
-        self.includes_time_outside_work() || self.includes_increase_outside_work(quantity)
+        self.covers_extra_time() || self.includes_increase_outside_work(quantity)
     }
 
     /// True if the readings cover another time than the work, so that a rate may be wrong in either direction.
     fn covers_other_period(&self, quantity: Quantity) -> bool {
-        self.lacks_readings(quantity) || self.misses_start() || self.includes_time_outside_work()
+        self.lacks_readings(quantity) || self.misses_start() || self.covers_extra_time()
     }
 
     fn gauge_mean_is_partial(&self, quantity: Quantity) -> bool {
