@@ -167,7 +167,7 @@ fn secret_parameters(text: &str, ends_value: fn(char) -> bool) -> Vec<Range<usiz
         if is_in_previous_value || !starts_parameter {
             continue;
         }
-        let min_bytes = match &*name {
+        let min_bytes = match name.strip_prefix("u0026").unwrap_or(&name) {
             name if is_secret_name(name) => 1,
             name if AMBIGUOUS_PARAMETERS.contains(&name) => MIN_SECRET_BYTES,
             _ => continue,

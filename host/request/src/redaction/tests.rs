@@ -68,3 +68,11 @@ fn withholds_rejections_of_secrets() {
         assert_eq!(redact_error("POST", path, status, message), message);
     }
 }
+
+#[test]
+fn redacts_parameters_after_an_escaped_ampersand() {
+    assert_eq!(
+        redact_output(r"GET /a?limit=1\u0026sig=abcdefghij\u0026key=a"),
+        r"GET /a?limit=1\u0026sig=[redacted]\u0026key=a"
+    );
+}
