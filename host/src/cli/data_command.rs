@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use kperf_cluster::provisioning::dataset::{DataKind, DataSpec};
-use kperf_process::exit_code::{Exit, ExitError};
+use kperf_process::exit_code::{Exit, ExitError, OrExit as _};
 use kperf_run::{Invocation, output::live_progress::LiveView};
 
 use crate::cli::{TargetArgs, table::ListFormat};
@@ -34,7 +34,9 @@ fn run_for_kind<A: Args + KindFlags>(
     let (kubeconfig, namespace) = (args.kubeconfig, args.namespace);
     match args.command {
         SetCommand::Add(mut args) => {
-            args.target.set_default_kubeconfig(kubeconfig);
+            args.target
+                .set_default_kubeconfig(kubeconfig)
+                .or_exit(Exit::Usage)?;
             let mut spec = DataSpec {
                 namespace,
                 ..DataSpec::new(kind, args.name)
@@ -48,11 +50,15 @@ fn run_for_kind<A: Args + KindFlags>(
             datasets::add(&spec, rate_limit, &args.target, invocation, live)
         }
         SetCommand::Delete(mut args) => {
-            args.target.set_default_kubeconfig(kubeconfig);
+            args.target
+                .set_default_kubeconfig(kubeconfig)
+                .or_exit(Exit::Usage)?;
             datasets::delete(kind, &namespace, &args, invocation, live)
         }
         SetCommand::List(mut args) => {
-            args.target.set_default_kubeconfig(kubeconfig);
+            args.target
+                .set_default_kubeconfig(kubeconfig)
+                .or_exit(Exit::Usage)?;
             datasets::list(kind, &namespace, &args, invocation)
         }
     }

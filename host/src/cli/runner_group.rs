@@ -35,7 +35,9 @@ pub fn run(
         RunnerGroupCommand::Result(args) => &mut args.place.target,
         RunnerGroupCommand::Delete(args) => &mut args.place.target,
     };
-    target.set_default_kubeconfig(args.kubeconfig);
+    target
+        .set_default_kubeconfig(args.kubeconfig)
+        .or_exit(Exit::Usage)?;
     target.treat_empty_kubeconfig_as_in_cluster();
     match command {
         RunnerGroupCommand::Run(args) => run::run(*args, invocation, live),

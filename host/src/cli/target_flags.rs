@@ -167,12 +167,24 @@ impl TargetArgs {
         self.choice_with_env_token(std::env::var("KPERF_TOKEN").ok())
     }
 
-    /// Applies a `--kubeconfig` that preceded the subcommand, as kperf allows. A flag after the subcommand takes
-    /// precedence.
-    pub fn set_default_kubeconfig(&mut self, kubeconfig: Option<PathBuf>) {
-        if self.kubeconfig.is_none() && self.server.is_none() {
-            self.kubeconfig = kubeconfig;
+    /// Applies a `--kubeconfig` that preceded the subcommand, as kperf allows. A `--kubeconfig` after the subcommand
+    /// takes precedence. Clap does not detect conflicts between the flags of a command and those of its subcommand.
+    pub fn set_default_kubeconfig(&mut self, kubeconfig: Option<PathBuf>) -> anyhow::Result<()> {
+        if kubeconfig.is_none() || self.kubeconfig.is_some() {
+            return Ok(());
         }
+        for (flag, is_set) in [
+            ("--in-cluster", self.in_cluster),
+            ("--server", self.server.is_some()),
+            ("--sim", self.sim.is_some()),
+            ("--control-plane", self.control_plane.is_some()),
+        ] {
+            if is_set {
+                bail!("--kubeconfig cannot be used with {flag}; remove one of the flags");
+            }
+        }
+        self.kubeconfig = kubeconfig;
+        Ok(())
     }
 
     /// Treats an empty `--kubeconfig` as `--in-cluster`, as kperf's runner does.

@@ -24,7 +24,9 @@ pub fn run(
         NodepoolCommand::Delete(args) => &mut args.target,
         NodepoolCommand::List(args) => &mut args.target,
     };
-    target.set_default_kubeconfig(args.kubeconfig);
+    target
+        .set_default_kubeconfig(args.kubeconfig)
+        .or_exit(Exit::Usage)?;
     match args.command {
         NodepoolCommand::Add(args) => {
             let pool = args.shape.to_spec(args.name);

@@ -38,3 +38,18 @@ fn empty_kubeconfig_flag_selects_in_cluster_config_like_kperf() {
     args.context = Some("dev".to_owned());
     assert!(args.choice_with_env_token(None).is_err());
 }
+
+#[test]
+fn kubeconfig_before_the_subcommand_conflicts_with_other_targets() {
+    let mut sim = TargetArgs {
+        sim: Some(String::new()),
+        ..TargetArgs::default()
+    };
+    sim.set_default_kubeconfig(None).unwrap();
+    let error = sim.set_default_kubeconfig(Some("a".into())).unwrap_err();
+    assert!(error.to_string().contains("--sim"), "{error}");
+
+    let mut args = TargetArgs::default();
+    args.set_default_kubeconfig(Some("a".into())).unwrap();
+    assert_eq!(args.kubeconfig, Some(PathBuf::from("a")));
+}
