@@ -90,20 +90,23 @@ impl Run {
         Ok(metrics.finish())
     }
 
+    fn is_success(&self, code: &str) -> Result<bool, ToolError> {
+        match self.kind {
+            Protocol::Tcp => Ok(code == "OK"),
+            Protocol::Http => {
+                let status: i64 = code
+                    .parse()
+                    .map_err(|_| ToolError::malformed(format!("invalid HTTP status `{code}`")))?;
+                // fortio also counts 418 as a success.
+                Ok((200..300).contains(&status) || status == 418)
+            }
+        }
+    }
+
     fn count_errors(&self) -> Result<u64, ToolError> {
         let mut errors = 0;
         for (code, calls) in &self.return_codes {
-            let is_success = match self.kind {
-                Protocol::Tcp => code == "OK",
-                Protocol::Http => {
-                    let status: i64 = code.parse().map_err(|_| {
-                        ToolError::malformed(format!("invalid HTTP status `{code}`"))
-                    })?;
-                    // fortio also counts 418 as a success.
-                    (200..300).contains(&status) || status == 418
-                }
-            };
-            if !is_success {
+            if !self.is_success(code)? {
                 errors += calls;
             }
         }
@@ -174,7 +177,7 @@ impl Run {
         let most_frequent = self
             .return_codes
             .iter()
-            .filter(|(code, _)| code != "OK")
+            .filter(|(code, _)| matches!(self.is_success(code), Ok(false)))
             .max_by_key(|(_, calls)| *calls);
         let (code, calls) = most_frequent.map_or(("", 0), |(code, calls)| (code.as_str(), *calls));
         // For HTTP, fortio reports -1 whenever there is no response. Only its log has the reason.

@@ -190,3 +190,13 @@ fn derives_rate_and_duration_from_quiet_output() {
     // Output with a `Starting at` line is not quiet, so the missing `Ended after` line is an error.
     assert!(parse_http(format!("Starting at 5 qps\n{text}")).is_err());
 }
+
+#[test]
+fn detects_a_lost_http_server_although_most_calls_succeeded() {
+    let mut output = output(document("HTTP", "1s", 0, r#"{"200": 9, "-1": 1}"#));
+    assert!(FortioHttp::parse(&output).is_ok());
+    output.stderr =
+        "12:00:00 E http_client.go:1> dial tcp h:1: connect: connection refused\n".to_owned();
+    let lost = FortioHttp::parse(&output).unwrap_err();
+    assert_eq!(lost.class, ErrorClass::ConnectionLost);
+}
