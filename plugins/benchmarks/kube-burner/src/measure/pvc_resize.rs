@@ -26,8 +26,8 @@ pub(super) const DISPLAY_NAME: &str = "Resized condition of pvcLatency";
 const REQUESTED_SIZE_PATH: &str = "/spec/resources/requests/storage";
 const CAPACITY_PATH: &str = "/status/capacity/storage";
 const MILESTONES_PER_SIZE: usize = 2;
-/// Maximum number of distinct sizes in one job. A tracker supports 32 milestones.
-const MAX_SIZES: usize = 15;
+/// A tracker supports 32 milestones.
+const MAX_SIZES_PER_TRACKER: usize = 15;
 
 /// Tracks the PVCs that a job's patches resize.
 pub(super) struct PvcResize {
@@ -65,16 +65,13 @@ impl PvcResize {
             let kind = Kind::new("v1", &*object.kind);
             let scope = watch_scope::for_kind(&kind).labels(object.selector());
             let name = format!("growth of claims of {}", job.name);
-            let options = TrackerOptions::new(name, kind, scope);
-            let sizes = sizes.into_iter().take(MAX_SIZES);
-            let options = sizes.fold(options, |options, size| {
-                let reached = |name: &str, path: &str| {
-                    Milestone::new(format!("{name} {size}")).when(Check::equals(path, &*size))
-                };
-                let options = options.milestone(reached("asked for", REQUESTED_SIZE_PATH));
-                options.milestone(reached("has", CAPACITY_PATH))
-            });
-            claims.push(Tracker::start(&options)?);
+            for milestones in milestones_by_tracker(&Vec::from_iter(sizes)) {
+                let options = TrackerOptions::new(name.clone(), kind.clone(), scope.clone());
+                let options = milestones
+                    .into_iter()
+                    .fold(options, TrackerOptions::milestone);
+                claims.push(Tracker::start(&options)?);
+            }
         }
         let applicable = thresholds
             .iter()
@@ -110,6 +107,19 @@ impl PvcResize {
             latency_report::evaluate(self.thresholds.iter().filter(|_| is_complete), &samples)
         })
     }
+}
+
+/// Returns the milestones of all sizes, split among as many trackers as they need.
+fn milestones_by_tracker(sizes: &[String]) -> Vec<Vec<Milestone>> {
+    let milestones = |size: &String| {
+        [("asked for", REQUESTED_SIZE_PATH), ("has", CAPACITY_PATH)].map(|(name, path)| {
+            Milestone::new(format!("{name} {size}")).when(Check::equals(path, size.as_str()))
+        })
+    };
+    sizes
+        .chunks(MAX_SIZES_PER_TRACKER)
+        .map(|sizes| sizes.iter().flat_map(milestones).collect())
+        .collect()
 }
 
 /// Returns the time from the milestone `request` to the next. If their events arrived together, the latency starts at the
@@ -159,6 +169,13 @@ mod tests {
             };
             assert_eq!(resize_ns(&claim, 0, Some(10)), Some(expected));
         }
+    }
+
+    #[test]
+    fn sizes_beyond_the_limit_of_a_tracker_get_another_tracker() {
+        let sizes = Vec::from_iter((1..=16).map(|size| format!("{size}Gi")));
+        let trackers = milestones_by_tracker(&sizes);
+        assert_eq!(Vec::from_iter(trackers.iter().map(Vec::len)), [30, 2]);
     }
 
     #[test]
