@@ -84,7 +84,10 @@ pub(crate) fn belongs_to_job(job: &Job, namespace: &str) -> bool {
         let number = number
             .strip_prefix('-')
             .and_then(|number| number.parse().ok());
-        number.is_some_and(|number: u64| number < job.job_iterations)
+        let count = job
+            .max_iterations()
+            .div_ceil(job.iterations_per_namespace.max(1));
+        number.is_some_and(|number: u64| number < count)
     } else {
         number.is_empty()
     }
@@ -236,4 +239,21 @@ fn warn_preexisting(name: &str, plan: JobPlan<'_>) -> Result<(), Failure> {
     );
     findings::warning(code::NAMESPACE_FOUND, &message);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn iterations_that_share_a_namespace_claim_no_other_namespace() {
+        let job = Job {
+            namespace: "app".to_owned(),
+            job_iterations: 11,
+            iterations_per_namespace: 10,
+            ..Job::default()
+        };
+        assert!(belongs_to_job(&job, "app-1"));
+        assert!(!belongs_to_job(&job, "app-2"));
+    }
 }
