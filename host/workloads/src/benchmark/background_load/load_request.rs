@@ -84,8 +84,7 @@ impl RequestParser {
         // The plugin has built the specs, so their positions mean nothing to the user.
         let without_position = of_file.chain(of_specs.cloned()).filter_map(|warning| {
             let problem = warning.problem()?;
-            // For example, `specs[0].rate` becomes `rate`.
-            let (_, key) = problem.path.split_once('.').unwrap_or_default();
+            let key = key_without_position(&problem.path);
             Some(warning.with_message(format!("{key}: {}", problem.message)))
         });
         self.review_profile(&name, without_position)?;
@@ -169,6 +168,11 @@ impl RequestParser {
             self.warn_about_load(warning);
         }
     }
+}
+
+/// For example, `specs[0].rate` becomes `rate`.
+fn key_without_position(path: &str) -> &str {
+    path.split_once('.').map_or(path, |(_, key)| key)
 }
 
 pub(super) fn invalid_load(load: &str, reason: impl std::fmt::Display) -> Failure {
@@ -271,5 +275,16 @@ pub(super) fn phase_name(
         Some(spec) => format!("{load} {spec}"),
         None if is_multi_phase => format!("{load}-{}", index + 1),
         None => load.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn top_level_key_keeps_its_name() {
+        assert_eq!(key_without_position("specs[0].rate"), "rate");
+        assert_eq!(key_without_position("unknown"), "unknown");
     }
 }
