@@ -153,7 +153,7 @@ impl<'a> NetworkResults<'a> {
             0 | 1 => vec![tile(&capitalise(&display_name(self.main_metric)), 0)],
             count => vec![
                 tile("Slowest pair", 0),
-                tile("Median pair", (count - 1) / 2),
+                tile("Median pair", median_index(count)),
                 tile("Fastest pair", count - 1),
             ],
         };
@@ -205,6 +205,11 @@ impl<'a> NetworkResults<'a> {
     }
 }
 
+/// Returns the index of the median among pairs that are sorted slowest first. Of two middle pairs, it takes the slower.
+fn median_index(count: usize) -> usize {
+    count.saturating_sub(1) / 2
+}
+
 /// Returns `bandwidth` for `network_bandwidth_bits_per_second`. The unit is shown with the value instead.
 fn display_name(name: &str) -> String {
     let name = name.trim_start_matches(PREFIX);
@@ -214,4 +219,14 @@ fn display_name(name: &str) -> String {
         .find_map(|unit| name.strip_suffix(*unit))
         .unwrap_or(name);
     name.replace('_', " ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn median_is_the_slower_of_two_middle_pairs() {
+        assert_eq!([1, 2, 3, 4].map(median_index), [0, 0, 1, 1]);
+    }
 }

@@ -7,7 +7,7 @@ use kperf_text::capitalise;
 use maud::{Html, html};
 use run_result::network::{CLIENT, PATH, Pair, SERVER, VARIANT, tool_metrics};
 
-use super::{NetworkResults, display_name};
+use super::{NetworkResults, display_name, median_index};
 use crate::table::{Cell, table};
 
 /// Maximum number of workers in a matrix. With more workers, the matrix is omitted.
@@ -125,7 +125,7 @@ impl<'a> NetworkResults<'a> {
                 let cells = vec![
                     Cell::count(means.len() as u64),
                     cell(0),
-                    cell(means.len() / 2),
+                    cell(median_index(means.len())),
                     cell(means.len() - 1),
                 ];
                 (group, cells)
