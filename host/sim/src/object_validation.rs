@@ -190,7 +190,7 @@ fn into_result(resource: &Resource, value: &Value, errors: &[FieldError]) -> Res
     ))
 }
 
-/// Rejects changes of a pod's spec, except for images, deadlines, tolerations and scheduling gates.
+/// Rejects changes of a pod's spec, except for images, deadlines, the grace period, tolerations and scheduling gates.
 pub(crate) fn pod_update(resource: &Resource, current: &Value, next: &Value) -> Result<(), Status> {
     // Returns the spec with null in place of every field that may change.
     let immutable_spec = |pod: &Value| {

@@ -164,7 +164,7 @@ fn conflicting_values_of_set_are_rejected() {
             assert_rejected(&kperf, &arguments, expected);
         }
     }
-    let _ = kperf
+    kperf
         .run(&[
             "plugin",
             "inspect",
@@ -180,10 +180,10 @@ fn conflicting_values_of_set_are_rejected() {
 fn commands_on_stored_reports_reject_exporter_settings_without_effect() {
     let kperf = kperf!();
     kperf.write("load.yaml", &profile("total: 20"));
-    let _ = kperf
+    kperf
         .run(&["run", "load.yaml", "--sim=pods=0", "--output=a.json"])
         .assert_exit_code(0);
-    let _ = kperf
+    kperf
         .run(&["run", "load.yaml", "--sim=pods=0", "--output=b.json"])
         .assert_exit_code(0);
     let ignored = [
@@ -197,7 +197,7 @@ fn commands_on_stored_reports_reject_exporter_settings_without_effect() {
     for command in ["report a.json", "merge a.json", "compare a.json b.json"] {
         let command = Vec::from_iter(command.split(' ').chain(["--output=out.json"]));
         for settings in [ignored, replaced] {
-            let _ = kperf
+            kperf
                 .run(&[&command[..], &settings].concat())
                 .assert_exit_code(2)
                 .assert_stderr_contains(&["remove the --output-set"]);

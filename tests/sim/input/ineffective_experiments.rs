@@ -58,7 +58,7 @@ fn tolerance_without_variants_is_rejected_before_the_load() {
     let kperf = kperf!();
     kperf.write("load.yaml", &profile("total: 1"));
     let command = ["run", "load.yaml", "--sim=pods=0", "--tolerance=5%"];
-    let _ = kperf
+    kperf
         .run(&[&command[..], &["--results-dir=results"]].concat())
         .assert_exit_code(2)
         .assert_stderr_contains(&["add --vary"]);
