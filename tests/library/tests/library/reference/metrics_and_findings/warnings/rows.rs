@@ -71,6 +71,7 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("observe/too-short", PreventsPass(COMPONENT, remove_metrics)),
     ("observe/missing-profile", Harmless("no result depends on a profile")),
     ("observe/restart", PreventsPass(COMPONENT, bound_metrics)),
+    ("observe/machine-cpu", Harmless("the run's latencies are real, and a gate on its throughput reads the fact `machineCpuSaturated`")),
     // API servers
     ("server/metrics-forbidden", PreventsPass(SERVER, remove_metrics)),
     ("server/metrics-missing", PreventsPass(SERVER, bound_metrics)),
