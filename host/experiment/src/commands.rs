@@ -3,7 +3,7 @@
 use std::{
     ffi::OsString,
     fs::File,
-    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    io::{self, Read as _, Seek as _, SeekFrom},
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf, absolute},
     time::Duration,
@@ -13,10 +13,13 @@ use anyhow::{Context as _, anyhow, ensure};
 use kperf_cluster::{Environment, TargetSource, kube_config, to_kubeconfig};
 use kperf_input::common_keys::experiment::CommandSpec;
 use kperf_plan::RunRequest;
-use kperf_process::{blocking_runtime::BlockingRuntime, programs, watchdog::Watchdog};
+use kperf_process::{
+    blocking_runtime::BlockingRuntime,
+    programs,
+    watchdog::{TemporaryKubeconfig, Watchdog},
+};
 use kperf_run::{Invocation, output::live_progress::LiveView, signals, target::TargetChoice};
 use serde_json::json;
-use tempfile::NamedTempFile;
 
 use super::{journal::PlannedRun, provenance::Redactor, readiness::context_of, variants::Variant};
 
@@ -74,7 +77,7 @@ pub(super) struct Commands {
     /// Receives the output, which may contain secrets. Unlike a pipe, a file lets a server outlive its command.
     log: PathBuf,
     timeout: Duration,
-    kubeconfig: NamedTempFile,
+    _kubeconfig: Option<TemporaryKubeconfig>,
 }
 
 impl Commands {
@@ -85,8 +88,11 @@ impl Commands {
         directory: &Path,
         timeout: Duration,
     ) -> anyhow::Result<Self> {
-        let mut kubeconfig = NamedTempFile::with_prefix("kperf-host-kubeconfig-")?;
-        let paths = kubeconfig_paths(request, &mut kubeconfig)?;
+        let (text, mut paths) = kubeconfig_sources(request)?;
+        let kubeconfig = text.as_deref().map(TemporaryKubeconfig::new).transpose()?;
+        if let Some(kubeconfig) = &kubeconfig {
+            paths.insert(0, kubeconfig.path().to_owned());
+        }
         let paths: Vec<_> = paths.iter().map(absolute).collect::<Result<_, _>>()?;
         let report = directory.join(&run.report);
         let mut environment = Vec::new();
@@ -104,7 +110,7 @@ impl Commands {
             environment,
             log: report.with_extension("log"),
             timeout,
-            kubeconfig,
+            _kubeconfig: kubeconfig,
         })
     }
 
@@ -179,7 +185,7 @@ impl Commands {
                 .spawn()
         };
         // A command that survived a SIGKILL of this process would change the target during the resumed runs.
-        let watchdog = Watchdog::start(self.kubeconfig.path()).ok();
+        let watchdog = Watchdog::start().ok();
         let mut child = spawn().context("cannot start")?;
         if let Some((watchdog, group)) = watchdog.as_ref().zip(programs::group_of(&child)) {
             watchdog.watch(group).ok();
@@ -201,22 +207,19 @@ impl Commands {
     }
 }
 
-/// Returns the files with which kubectl and Helm use the run's target instead of the current context. These are the user's
-/// own files where possible, so that a command can add a cluster to them.
-fn kubeconfig_paths(
-    request: &RunRequest,
-    temporary: &mut NamedTempFile,
-) -> anyhow::Result<Vec<PathBuf>> {
-    let mut paths = vec![temporary.path().to_owned()];
+/// Returns the kubeconfig with which kubectl and Helm use the run's target instead of the current context: the text of a first
+/// file, and the user's own files. Those are used where possible, so that a command can add a cluster to them.
+fn kubeconfig_sources(request: &RunRequest) -> anyhow::Result<(Option<String>, Vec<PathBuf>)> {
     let source = match &request.target.choice {
         Ok(TargetChoice::Cluster(cluster)) => &cluster.source,
         // A disposable target exists only during the run, so commands get no cluster.
-        Ok(TargetChoice::Sim(_) | TargetChoice::ControlPlane(_)) => return Ok(paths),
-        Err(_) => return Ok(Vec::new()),
+        Ok(TargetChoice::Sim(_) | TargetChoice::ControlPlane(_)) => {
+            return Ok((Some(String::new()), Vec::new()));
+        }
+        Err(_) => return Ok((None, Vec::new())),
     };
     let TargetSource::Kubeconfig { path, context } = source else {
-        temporary.write_all(to_kubeconfig(&kube_config(source)?)?.as_bytes())?;
-        return Ok(paths);
+        return Ok((Some(to_kubeconfig(&kube_config(source)?)?), Vec::new()));
     };
     let environment = Environment::from_process();
     let mut own = path
@@ -230,13 +233,9 @@ fn kubeconfig_paths(
         context: None,
     });
     if context.is_none() || *context == current {
-        return Ok(own);
+        return Ok((None, own));
     }
     // The first file that sets the current context wins.
-    serde_json::to_writer(
-        temporary,
-        &json!({"apiVersion": "v1", "kind": "Config", "current-context": context}),
-    )?;
-    paths.extend(own);
-    Ok(paths)
+    let first = json!({"apiVersion": "v1", "kind": "Config", "current-context": context});
+    Ok((Some(first.to_string()), own))
 }

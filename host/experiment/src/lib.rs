@@ -270,6 +270,7 @@ impl<'a> Experiment<'a> {
         if let Some(tracked) = tracked {
             tracked.replace();
         }
+        let _result_line = invocation.require_result_on_exit();
         let stopped = match execution.run_all() {
             Err(error) if error.error.is::<NoConsent>() => return Err(error),
             result => result.err(),

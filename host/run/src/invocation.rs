@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::{
     earlier_reports::{self, PendingOutputs},
-    exit_hooks::ExitHooks,
+    exit_hooks::{ExitHook, ExitHooks, ExitStep},
     output::run_exporters::ReportedOutputs,
     server_warnings,
     signals::SignalState,
@@ -48,6 +48,13 @@ impl Invocation {
             warnings,
             ..Self::default()
         }
+    }
+
+    /// Makes a third signal print the result line, even if there is no summary yet.
+    pub fn require_result_on_exit(&self) -> ExitHook {
+        let summaries = self.summaries.clone();
+        self.exit_hooks
+            .register(ExitStep::SaveResults, move || summaries.require_result())
     }
 
     /// Ends the command: writes what its outputs and the terminal still lack, and returns the exit code. Never returns

@@ -38,7 +38,7 @@ use super::{
     cleanup_command::{self, LatestCommand},
     consent::Consent,
     control_plane_facts::collects_garbage,
-    exit_hooks::{ExitHook, ExitStep},
+    exit_hooks::ExitHook,
     interim_summary::InterimSummary,
     job::Job,
     local_components, run_id,
@@ -127,10 +127,7 @@ impl Run {
             )),
             interim_summary: InterimSummary::default(),
             latest_cleanup_command,
-            forced_conclusion: job
-                .invocation
-                .exit_hooks
-                .register(ExitStep::SaveResults, || ()),
+            forced_conclusion: job.invocation.require_result_on_exit(),
             exporters,
             programs,
             id,

@@ -27,6 +27,8 @@ struct Printed {
     results: Vec<ResultLine>,
     /// True if standard output carries data, or cannot be written.
     on_stderr: bool,
+    /// True if the result line does not need a summary.
+    is_result_required: bool,
 }
 
 /// Returns the style for a summary on standard error or standard output.
@@ -87,12 +89,20 @@ impl Summaries {
         *self.0.lock() = Printed::default();
     }
 
+    /// Makes [`Self::finish`] print a result line even if a run ends before its summary.
+    pub fn require_result(&self) {
+        self.0.lock().is_result_required = true;
+    }
+
     /// Prints the result line, if a summary was printed. Returns the exit code of the process.
     #[must_use]
     pub fn finish(&self, exit: Exit) -> Exit {
-        let Printed { results, on_stderr } = std::mem::take(&mut *self.0.lock());
-        let Some(result) = ResultLine::worst(&results) else {
-            return exit;
+        let printed = std::mem::take(&mut *self.0.lock());
+        let (result, on_stderr) = match ResultLine::worst(&printed.results) {
+            Some(result) => (result, printed.on_stderr),
+            // Standard output may carry data.
+            None if printed.is_result_required => (ResultLine::new(RunResult::Error, ""), true),
+            None => return exit,
         };
         let print = |exit: Exit, on_stderr| {
             let line = reconcile(result.clone(), exit).render(exit as u8, style(on_stderr));

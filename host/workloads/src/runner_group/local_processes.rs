@@ -17,10 +17,10 @@ use kperf_engine::StopSignal;
 use kperf_launcher::StateDirectory;
 use kperf_pods::{DirectoryStore, PodState, Store, runner_group::Plan};
 use kperf_process::{
-    atomic_file::write_private,
     exit_code::{Exit, ExitError, OrExit as _},
     programs::detached_command,
     terminal::warnings::WarningPrinter,
+    watchdog::TemporaryKubeconfig,
 };
 use kperf_run::{
     consent::Consent,
@@ -50,8 +50,8 @@ pub struct LocalTarget {
     environment: Vec<(&'static str, OsString)>,
     /// The target for this process.
     choice: TargetChoice,
-    /// The simulator, and the directory with its kubeconfig.
-    sim: Option<(Sim, TempDir)>,
+    /// The simulator, and its kubeconfig.
+    sim: Option<(Sim, TemporaryKubeconfig)>,
     /// Receives the kubeconfig of a local control plane, once that has started.
     _directory: Option<StateDirectory>,
 }
@@ -68,13 +68,10 @@ impl LocalTarget {
             let sim = Sim::start((**config).clone())
                 .context("cannot start the simulator")
                 .or_exit(Exit::Target)?;
-            let directory = tempfile::tempdir()
-                .context("cannot create a directory for the simulator's kubeconfig")
-                .or_exit(Exit::Failure)?;
-            let kubeconfig = directory.path().join("kubeconfig");
-            write_private(&kubeconfig, sim.kubeconfig().as_bytes())
+            let file = TemporaryKubeconfig::new(&sim.kubeconfig())
                 .context("cannot write the simulator's kubeconfig")
                 .or_exit(Exit::Failure)?;
+            let kubeconfig = file.path().to_owned();
             return Ok(Self {
                 // The simulator is not protected, whatever the name of its context.
                 arguments: vec![
@@ -92,7 +89,7 @@ impl LocalTarget {
                     allow_protected: true,
                     consent: Consent::Given,
                 }),
-                sim: Some((sim, directory)),
+                sim: Some((sim, file)),
                 _directory: None,
             });
         }

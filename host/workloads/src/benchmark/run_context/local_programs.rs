@@ -3,7 +3,7 @@
 
 use std::{
     fs::File,
-    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    io::{self, Read as _, Seek as _, SeekFrom},
     path::Path,
     time::Duration,
 };
@@ -12,7 +12,7 @@ use kperf_cluster::to_kubeconfig;
 use kperf_engine::StopSignal;
 use kperf_process::{
     programs::{detached_command, group_of, is_installed, terminate, terminate_child},
-    watchdog::Watchdog,
+    watchdog::{TemporaryKubeconfig, Watchdog},
 };
 use kperf_runtime::{
     Failure, async_trait,
@@ -21,7 +21,6 @@ use kperf_runtime::{
 };
 use nix::unistd::Pid;
 use parking_lot::Mutex;
-use tempfile::NamedTempFile;
 use tokio::process::Child;
 
 use crate::benchmark::call_failure::interrupted;
@@ -32,9 +31,8 @@ const MAX_OUTPUT_BYTES: u64 = 16 << 10;
 pub(in crate::benchmark) struct Programs {
     /// Program names, matched against the first word of a command.
     allowed: Vec<String>,
-    /// The kubeconfig for the run's cluster. It contains credentials, so only this user can read it, and it is deleted
-    /// when the run ends.
-    kubeconfig: Option<NamedTempFile>,
+    /// The kubeconfig for the run's cluster.
+    kubeconfig: Option<TemporaryKubeconfig>,
     stop: StopSignal,
     /// Each program leads its own process group, whose other processes may outlive it.
     groups: Mutex<Vec<Pid>>,
@@ -50,12 +48,10 @@ impl Programs {
         let kubeconfig = if allowed.is_empty() {
             None
         } else {
-            let mut file = NamedTempFile::with_prefix("kperf-host-kubeconfig-")?;
-            file.write_all(to_kubeconfig(config)?.as_bytes())?;
-            Some(file)
+            Some(TemporaryKubeconfig::new(&to_kubeconfig(config)?)?)
         };
-        let watchdog = kubeconfig.as_ref().and_then(|file| {
-            Watchdog::start(file.path())
+        let watchdog = kubeconfig.as_ref().and_then(|_| {
+            Watchdog::start()
                 .inspect_err(|error| {
                     tracing::warn!(
                         "cannot start /bin/sh ({error}): programs started through --allow will keep running if kperf-host is killed"
