@@ -176,7 +176,8 @@ fn children_are_collected_without_a_controller_manager() {
         ]
         .concat(),
     );
-    let text = output.assert_exit_code(0).text();
+    let output = output.assert_exit_code(0);
+    let text = output.text();
 
     let report = kperf.json("r.json");
     assert!(
@@ -206,10 +207,16 @@ fn children_are_collected_without_a_controller_manager() {
         (20.0..30.0).contains(&objects),
         "the cost per object includes the 10 objects of the warm-up: {objects}"
     );
-    assert!(
-        !text.contains("\n  controller  "),
-        "one process has two rows: {text}"
-    );
+    for repetition in [
+        "\n  controller  ",
+        "\n  controller\n",
+        "controller cpu per object",
+    ] {
+        assert!(
+            !output.stdout.contains(repetition),
+            "one process has two rows: {text}"
+        );
+    }
 }
 
 /// Writes the example `controller`, a build of the operator, and the programs of envtest.

@@ -53,13 +53,18 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
 }
 
 fn metric_rows(component: &Component<'_>, report: &Report) -> impl Iterator<Item = Row> {
-    component.named_metrics().map(|(selector, metrics)| {
+    let process = aliases(report).find(|(alias, _)| *alias == component.name);
+    let title = match process {
+        Some((_, process)) if component.title() == component.name => process.to_owned(),
+        _ => component.title(),
+    };
+    component.named_metrics().map(move |(selector, metrics)| {
         let values = STATISTICS.iter().zip(metrics).filter_map(|(name, metric)| {
             let value = format_metric(metric?, report, format_value);
             Some(format!("{name} {value}"))
         });
         Row {
-            group: Some((component.title(), Tone::Plain)),
+            group: Some((title.clone(), Tone::Plain)),
             remark: Vec::from_iter(values).join(", "),
             ..Row::new(selector, [])
         }

@@ -3,7 +3,12 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, component, missing_objects::count_absent, workflow};
+use run_result::{
+    Breakdown, Impact, Step, component,
+    missing_objects::descriptions,
+    names::metric::{CONTROLLER_CPU_PER_OBJECT, CONTROLLER_PEAK_MEMORY},
+    workflow,
+};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -11,6 +16,7 @@ use super::{
 };
 use crate::{
     descriptor::{Descriptors, Visibility},
+    local_processes::aliases,
     lower_bound::BOUND_LABEL,
     names::metric,
     user_results::is_user_result,
@@ -22,16 +28,14 @@ const MAX_DISTRIBUTIONS: usize = 16;
 
 pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
     let descriptors = Descriptors::from_report(report);
-    let count_missing = |latency: &Distribution| {
-        let (certainly_absent, _) = count_absent(latency, report);
-        latency.missing.saturating_add(certainly_absent)
-    };
     let mut distributions: Vec<&Distribution> = report
         .distributions
         .iter()
         .filter(|distribution| !is_user_result(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
-        .filter(|distribution| distribution.times.count > 0 || count_missing(distribution) > 0)
+        .filter(|distribution| {
+            distribution.times.count > 0 || !describe_missing(distribution, report).is_empty()
+        })
         .filter(|distribution| out.is_verbose() || !is_detail(distribution, &descriptors))
         .collect();
     if !out.is_verbose() {
@@ -62,15 +66,33 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         ));
         let name = namer.name(&distribution.name, &distribution.labels);
         Row {
-            remark: match count_missing(distribution) {
-                0 => String::new(),
-                missing => format!("{} missing", number_format::count(missing)),
-            },
+            remark: describe_missing(distribution, report),
             ..Row::new(name, cells)
         }
     });
     let table = Table::new("Latency", &["count", "p50", "p99", "max"], rows);
     out.limited_table(table, MAX_DISTRIBUTIONS);
+}
+
+/// Counts the objects without a sample. Planned work that had not started when the measurement ended has its own count.
+fn describe_missing(latency: &Distribution, report: &Report) -> String {
+    let (mut missing, mut unstarted) = (latency.missing, 0_u64);
+    for description in descriptions(latency, report) {
+        missing = missing.saturating_add(description.failed);
+        unstarted = unstarted.saturating_add(description.uncreated);
+    }
+    let counts = [(missing, "missing"), (unstarted, "not started")].into_iter();
+    let parts = counts
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, state)| format!("{} {state}", number_format::count(count)));
+    Vec::from_iter(parts).join(", ")
+}
+
+/// True if the metric is a second measurement of a value that the table of the components has for the same process.
+fn repeats_component(metric: &Metric, report: &Report) -> bool {
+    let is_usage =
+        metric.name == CONTROLLER_CPU_PER_OBJECT || metric.name == CONTROLLER_PEAK_MEMORY;
+    is_usage && aliases(report).next().is_some()
 }
 
 /// The thresholds show the latencies of the API call SLOs. A latency that is always 0 is below the resolution of its clock.
@@ -92,6 +114,7 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
             || is_search && metric.label("part").is_some()
             || visibility == Visibility::Nonzero && metric.value == 0.0
             || is_subset(&metric.labels)
+            || repeats_component(metric, report)
             || network::is_network_metric(report, metric)
     };
     let metrics: Vec<&Metric> = report
