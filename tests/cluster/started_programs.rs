@@ -158,7 +158,17 @@ specs: [{total: 1, requests: [{request: {path: /version}}]}]";
     ];
 
     let output = kperf.run(&command).assert_exit_code(0);
-    output.assert_stderr_contains(&["the finalizers of the run's objects have not completed"]);
+    output.assert_stderr_contains(&[
+        "the finalizers of the run's objects have not completed: still ",
+    ]);
+
+    let mut run = kperf.start(&command[..4]);
+    run.wait_for_stderr("waiting for the finalizer");
+    run.interrupt();
+    run.wait_for_stderr("stopping: ");
+    run.interrupt();
+    let output = run.wait().assert_exit_code(130);
+    output.assert_stderr_contains(&["have not completed: a second interrupt ended the wait"]);
 
     let output = kperf.run(&[&command[..], &["--set=setup.0.name=etcd"]].concat());
     output

@@ -32,14 +32,15 @@ impl Run {
         let (progress, mut pending) = (live.step_progress(), String::new());
         let result = self.runtime()?.block_on(async {
             tokio::select! {
-                result = timeout(limit, finalize(cluster, &progress, &mut pending)) => result.ok(),
+                result = timeout(limit, finalize(cluster, &progress, &mut pending)) => Some(result),
                 () = self.job.invocation.shutdown.signal().aborted() => None,
             }
         });
         let reason = match result {
-            Some(Ok(())) => return Ok(None),
-            Some(Err(failure)) => failure.to_string(),
-            None => {
+            Some(Ok(Ok(()))) => return Ok(None),
+            Some(Ok(Err(failure))) => failure.to_string(),
+            None => "a second interrupt ended the wait".to_owned(),
+            Some(Err(_)) => {
                 format!("still {pending}; see the log of the program, or raise --cleanup-timeout")
             }
         };
