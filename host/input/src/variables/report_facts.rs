@@ -142,8 +142,20 @@ fn find_uses<'a>(
                 .as_str()
                 .is_some_and(|kind| kind == "Secret" || kind.contains('$'));
             for (key, child) in entries {
-                let own = Sensitivity::of_key(key, may_be_secret);
-                find_uses(child, sensitivity.max(own), values, uses);
+                let own = sensitivity.max(Sensitivity::of_key(key, may_be_secret));
+                match (
+                    key.as_str(),
+                    child.as_array().and_then(|words| words.split_first()),
+                ) {
+                    // Unlike its arguments, the path of a program is no secret.
+                    ("start", Some((program, arguments))) => {
+                        find_uses(program, sensitivity, values, uses);
+                        for argument in arguments {
+                            find_uses(argument, own, values, uses);
+                        }
+                    }
+                    _ => find_uses(child, own, values, uses),
+                }
             }
             for credential in program_credentials(value) {
                 find_uses(credential, Sensitivity::Secret, values, uses);

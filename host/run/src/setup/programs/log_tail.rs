@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use kperf_engine::request::redaction::{names_credential, redact_server_text};
+use kperf_engine::request::redaction::{names_credential, redact_server_text, redact_url};
 use kperf_input::common_keys::ProgramSpec;
 
 const PLACEHOLDER: &str = "[redacted]";
@@ -10,11 +10,11 @@ const PLACEHOLDER: &str = "[redacted]";
 const MIN_SECRET_BYTES: usize = 4;
 const MAX_LINE_BYTES: usize = 500;
 
-/// Hides the values that the file passes to the program, and the run's credentials. Indents the lines.
+/// Hides the secrets that the file passes to the program, and the run's credentials. Indents the lines.
 pub(super) fn redact(tail: &str, spec: &ProgramSpec) -> String {
     let mut secrets = Vec::from_iter(
         named_values(spec)
-            .filter(|(name, value)| names_credential(name) || !is_setting(value))
+            .filter(|(name, value)| looks_secret(name, value))
             // The tail may start in the middle of a value that has several lines.
             .flat_map(|(_, value)| value.lines().map(str::trim))
             .filter(|value| value.len() >= MIN_SECRET_BYTES),
@@ -46,7 +46,9 @@ fn named_values(spec: &ProgramSpec) -> impl Iterator<Item = (&str, &str)> {
     whole.chain(assigned).chain(embedded).chain(environment)
 }
 
-/// Hiding these values would garble the log.
-fn is_setting(value: &str) -> bool {
-    matches!(value, "true" | "false" | "debug" | "info" | "error")
+/// Applies the rules for query parameters to a flag or an environment variable. A URL may also have a password.
+fn looks_secret(name: &str, value: &str) -> bool {
+    let query = format!("?{name}={value}");
+    let has_user = value.contains("://") && value.contains('@');
+    names_credential(name) || redact_url(&query) != query || has_user
 }
