@@ -129,7 +129,15 @@ impl Class {
         let namespace = namespaces::for_run(context);
         class.manifest.resolve_kind(&namespace, context.dry_run)?;
         for (key, child) in class.sources.iter().filter_map(Source::child) {
-            template::discover_namespaced(key, &child.kind(), context.dry_run)?;
+            if !template::discover_namespaced(key, &child.kind(), context.dry_run)?
+                && cluster::discover(&class.manifest.kind()).is_ok_and(|owner| owner.namespaced)
+            {
+                let message = format!(
+                    "{} is cluster-scoped, so a namespaced object cannot own it; wait for a `condition` or `field` of the object itself",
+                    child.kind
+                );
+                return Err(Failure::invalid_config(key, message));
+            }
         }
         Ok(class)
     }
