@@ -56,11 +56,13 @@ impl Resolver<'_> {
             Some(_) => request.selected_target(),
             None => request.target(),
         };
+        let has_webhooks = common.programs().any(|program| program.webhooks.is_some());
+        let needs_control_plane = spec.is_some() || has_webhooks;
         let mut choice = match (&spec, target) {
             (_, Ok(TargetChoice::ControlPlane(choice))) => choice,
-            (None, target) => return target,
             // `validate` has no target flags.
-            (Some(_), _) if request.mode == Mode::Validate => Box::default(),
+            _ if needs_control_plane && request.mode == Mode::Validate => Box::default(),
+            (None, target) => return target,
             (Some(_), _) => {
                 let message = "this key configures a local control plane; add --control-plane, or remove the key with --set controlPlane=null";
                 bail_usage!("{}", common.problem(KEY, message))

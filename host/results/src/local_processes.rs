@@ -5,6 +5,8 @@
 //! | `controlPlane/etcd` | the component's version |
 //! | `controlPlane/etcd/--unsafe-no-fsync` | the value of a flag |
 //! | `sameProcess/controller` | the process that a benchmark has observed a second time under this name |
+//! | `exitedProgram` | the name of a started program whose early exit has ended the run |
+//! | `previewsControlPlane` | `true` if the simulator has stood in for a local control plane in a dry run |
 //! | `machineCpuSaturated` | `true` if the processes and the load generator ran out of CPU time |
 
 use kperf_report::{Labels, Report};
@@ -19,6 +21,14 @@ const ALIAS_PREFIX: &str = "sameProcess/";
 pub const CONTROL_PLANE_TARGET: &str = "local control plane";
 
 pub const CPU_SATURATED_KEY: &str = "machineCpuSaturated";
+
+pub const EXITED_PROGRAM_KEY: &str = "exitedProgram";
+
+pub const PREVIEW_KEY: &str = "previewsControlPlane";
+
+pub(crate) fn has_exited_program(report: &Report) -> bool {
+    report.environment.contains_key(EXITED_PROGRAM_KEY)
+}
 
 pub fn version_key(component: &str) -> String {
     format!("{CONTROL_PLANE_PREFIX}{component}")

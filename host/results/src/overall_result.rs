@@ -12,6 +12,7 @@ use run_result::{THRESHOLD_CODE_DOCUMENT, ThresholdStatus, is_comparison, rates:
 
 use crate::{
     descriptor::is_search,
+    local_processes::has_exited_program,
     names::{code, metric},
     report_builder::PLUGIN_FAILURE_PREFIX,
     threshold::{self, ThresholdSpec},
@@ -176,7 +177,9 @@ fn determine_outcome(report: &Report, inputs: &ConclusionInputs) -> (Outcome, St
     let server_lost =
         describe_condition(report, ConditionKind::ServerUnreachable, code::TARGET_AWAY)
             .filter(|_| !report.is_completed());
-    if report.end_state() == Some(EndState::Failed) {
+    // After the exit of a started program, an error of the workload is only a consequence.
+    let has_outer_cause = has_exited_program(report) && inputs.missing.is_some();
+    if report.end_state() == Some(EndState::Failed) && !has_outer_cause {
         return failed_run_outcome(report, server_lost);
     }
     if let Some(unreachable) = &inputs.unreachable {

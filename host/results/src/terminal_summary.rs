@@ -129,6 +129,15 @@ fn write_measurements(report: &Report, out: &mut Layout) {
 fn target_field(report: &Report, verbose: bool) -> Option<Field> {
     let description = report.environment.get("target").map_or("", String::as_str);
     let target = match report.server.as_str() {
+        _ if report
+            .environment
+            .contains_key(local_processes::PREVIEW_KEY) =>
+        {
+            format!(
+                "{} (not started; previewed on the simulator)",
+                local_processes::CONTROL_PLANE_TARGET
+            )
+        }
         server if report.is_simulated() && verbose => format!("{SIMULATOR_NOTICE} {server}"),
         _ if report.is_simulated() => SIMULATOR_NOTICE.to_owned(),
         _ if local_processes::has_control_plane(report) => description.to_owned(),

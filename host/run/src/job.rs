@@ -53,6 +53,8 @@ pub struct Job {
     /// Have been printed already.
     pub input_warnings: InputWarnings,
     pub target: TargetChoice,
+    /// Whether `target` is a simulator that stands in for a local control plane, in a dry run.
+    pub previews_control_plane: bool,
     /// The API requests that plugins may make.
     pub access: Access,
     /// Below 2^53. `None` selects a random seed.
@@ -143,6 +145,7 @@ impl Job {
             settings: Settings::default(),
             input_warnings: InputWarnings::default(),
             target,
+            previews_control_plane: false,
             access,
             seed,
             load,

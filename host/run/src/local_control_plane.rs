@@ -92,7 +92,7 @@ impl ControlPlaneChoice {
     }
 
     /// Names the components, for messages.
-    fn describe(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let names = Vec::from_iter(self.components().into_iter().map(Component::program));
         let directory = (self.programs.as_ref())
             .and_then(|programs| programs.get(Component::ApiServer)?.parent())

@@ -6,7 +6,10 @@ use kperf_monitoring::{
 };
 use kperf_process::exit_code::{Exit, ExitError};
 use kperf_report::{ConditionKind, EndState, Finding, Report};
-use kperf_results::{estimate::idle_time_note, names::code, report_builder::MeasuredPhase};
+use kperf_results::{
+    estimate::idle_time_note, local_processes::PREVIEW_KEY, names::code,
+    report_builder::MeasuredPhase,
+};
 use run_result::rates::measured;
 
 use super::{
@@ -70,6 +73,10 @@ fn complete_report(active: &mut ActiveRun<impl Measurement>, live: &LiveView) {
     record_timeout(run, &mut measured.report);
     if let Some(plane) = run.target.control_plane() {
         control_plane_facts::add_to(&mut measured.report, &run.job.setup, plane);
+    }
+    if run.job.previews_control_plane {
+        let environment = &mut measured.report.environment;
+        environment.insert(PREVIEW_KEY.to_owned(), true.to_string());
     }
     run.add_observation(&mut measured.report);
     let note = idle_time_note(&measured.report);

@@ -32,6 +32,7 @@ use kperf_process::{
 use super::{
     FinishedRun, Preflight,
     job::Job,
+    local_control_plane::ControlPlaneChoice,
     setup::{EXISTING_OBJECT_HINT, Setup},
     target::{RunTarget, TargetChoice},
 };
@@ -109,6 +110,7 @@ pub(super) fn dry_run<W: Preflight>(
         let warnings = &job.invocation.warnings.clone();
         check_outputs(&job.outputs, warnings)?;
         let cleanup = describe_cleanup(&job);
+        let control_plane = job.target.control_plane().map(ControlPlaneChoice::describe);
         let dry_run = workload.dry_run(job, live)?;
         finished.exit = finished.exit.combine(dry_run.exit);
         let Some(mut plan) = dry_run.plan else {
@@ -120,6 +122,9 @@ pub(super) fn dry_run<W: Preflight>(
             })
         });
         let reused = reused.transpose()?.unwrap_or_default();
+        if let Some(control_plane) = control_plane {
+            print_message(format_args!("target: {control_plane}"));
+        }
         plan.setup.print_plan(&reused);
         plan.description.iter().for_each(print_message);
         print_message(if dry_run.keeps_objects {

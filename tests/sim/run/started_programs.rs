@@ -7,7 +7,10 @@ use std::{
     path::Path,
 };
 
-use kperf_tests::{Kperf, binary_under_test, eventually, kperf};
+use kperf_tests::{
+    ChildProcess, Kperf, binary_under_test, eventually, kperf, local_processes::TemporaryDirectory,
+    report_assertions::distribution,
+};
 use serde_json::{Value, json};
 
 /// Logs the text of `ready`, and runs until it is terminated.
@@ -142,11 +145,11 @@ fn program_outlives_the_deletion_of_objects_but_not_a_killed_run() {
 fn early_exit_fails_every_kind_of_run_with_the_end_of_the_log() {
     let kperf = kperf!();
     // The result is the same whether the exit comes during the set-up or the measurement.
-    let script = "echo up; sleep 2; echo \"panic: planted, with $1 and $DSN\"; exit 9";
+    let script = "echo up; sleep 2; echo \"panic: planted, with $1 $2 and $DSN\"; exit 9";
     write_program(&kperf, "manager", script);
     let mut entry = manager();
-    entry["start"] = json!(["./manager", "--key=hunter-one"]);
-    entry["env"] = json!({"DSN": "hunter-two"});
+    entry["start"] = json!(["./manager", "--key=hunter-one", "--config=nope.yaml"]);
+    entry["env"] = json!({"DSN": "db://user:hunter-two@db"});
     let mut held = config_map("held");
     held["metadata"]["finalizers"] = json!(["example.com/never"]);
     let setup = json!([entry, {"manifest": held}]);
@@ -171,7 +174,7 @@ fn early_exit_fails_every_kind_of_run_with_the_end_of_the_log() {
         let output = kperf.run(&arguments).assert_exit_code(1);
 
         output.assert_stderr_contains(&[
-            "panic: planted, with --key=[redacted] and [redacted]",
+            "panic: planted, with --key=[redacted] --config=nope.yaml and [redacted]",
             "the logs are in",
         ]);
         let report = read(&kperf, "r.json");
@@ -179,6 +182,7 @@ fn early_exit_fails_every_kind_of_run_with_the_end_of_the_log() {
             report.contains("program manager exited early (exit status: 9)"),
             "{command}: {report}"
         );
+        assert!(!report.contains("nope.yaml"), "{command}: {report}");
         assert!(
             !format!("{report}{}", output.text()).contains("hunter"),
             "{command}"
@@ -207,6 +211,15 @@ fn early_exit_keeps_the_measured_requests() {
     assert!(
         output.stdout.contains("program manager exited early"),
         "{output:?}"
+    );
+    let result = "RESULT: ERROR (a started program exited early, exit code 1)\n";
+    assert!(output.stdout.ends_with(result), "{output:?}");
+    assert_eq!(kperf.json("r.json")["ended"], "failed");
+    assert!(
+        kperf
+            .run(&["report", "r.json"])
+            .stdout
+            .contains("a started program exited early")
     );
     assert!(kperf.json("r.json")["overall"]["sent"].as_u64() > Some(0));
 }
@@ -374,8 +387,160 @@ fn experiment_varies_the_program_and_stores_no_secret() {
         "{stored}"
     );
 
+    let reports = fs::read_dir(kperf.path("runs")).unwrap();
+    let mut reports =
+        Vec::from_iter(reports.map(|entry| entry.unwrap().path().display().to_string()));
+    reports.retain(|path| path.ends_with(".json"));
+    let compared = kperf
+        .run(&["compare", &reports[0], "--", &reports[1]])
+        .text();
+    assert!(compared.contains("variable manager was ./"), "{compared}");
+
     run(&["--allow=./new", "--resume"]).assert_exit_code(0);
     write_program(&kperf, "new", SERVE);
     let changed = run(&["--allow=./new", "--resume"]).assert_exit_code(2);
     changed.assert_stderr_contains(&["new", "changed"]);
+}
+
+fn flow(setup: &[Value]) -> Value {
+    json!({"operator": "test", "setup": setup, "manifest": config_map("c-$index"), "ready": {"field": "/metadata/uid"}, "rate": 5, "duration": "10m", "lifetime": "1h"})
+}
+
+#[test]
+fn three_interrupts_leave_no_kubeconfig_and_print_the_result() {
+    let kperf = kperf!();
+    write_program(&kperf, "manager", SERVE);
+    write_program(&kperf, "after", "trap '' TERM; touch waiting; sleep 600");
+    let mut held = config_map("held");
+    held["metadata"]["finalizers"] = json!(["example.com/never"]);
+    let mut in_cleanup = flow(&[manager(), json!({"manifest": held})]);
+    in_cleanup["duration"] = json!("200ms");
+    in_cleanup["lifetime"] = json!("100ms");
+    let mut between_runs = profile(&[]);
+    between_runs["experiment"] = json!({"after": ["./after"]});
+    for (file, is_in_cleanup) in [(in_cleanup, true), (between_runs, false)] {
+        kperf.write("test.yaml", &file.to_string());
+        let directory = TemporaryDirectory::new();
+        let mut command = kperf.command(&[
+            "run",
+            "test.yaml",
+            "--sim",
+            "--repeat=1",
+            ALLOW,
+            "--allow=./after",
+        ]);
+        directory.assign_to(&mut command);
+        let mut run = ChildProcess::start(command);
+        if is_in_cleanup {
+            run.wait_for_stderr("cleanup (up to");
+        } else {
+            run.wait_until("the command", || {
+                fs::metadata(kperf.path("waiting")).map_err(|error| error.to_string())
+            });
+        }
+        let entries = format!("{:?}", directory.entries());
+        assert!(entries.contains("kperf-host-kubeconfig-"), "{entries}");
+        for message in ["stopping: ", "aborting in-flight"] {
+            run.interrupt();
+            run.wait_for_stderr(message);
+        }
+        run.interrupt();
+
+        let text = run.wait().assert_exit_code(130).text();
+        assert_eq!(
+            text.matches("RESULT: ERROR (interrupted, exit code 130)")
+                .count(),
+            1,
+            "{text}"
+        );
+        directory.wait_until_unused();
+        assert!(directory.entries().is_empty(), "{:?}", directory.entries());
+    }
+}
+
+#[test]
+fn crash_leaves_the_rest_of_a_flow_unstarted_instead_of_missing() {
+    let kperf = kperf!();
+    write_program(
+        &kperf,
+        "manager",
+        "echo up; until [ -e crash ]; do sleep 0.05; done",
+    );
+    kperf.write("test.yaml", &flow(&[manager()]).to_string());
+    let mut run = kperf.start(&[
+        "run",
+        "test.yaml",
+        "--sim",
+        ALLOW,
+        "--output=json=r.json",
+        "--threshold=create_to_ready missing == 0",
+    ]);
+    run.wait_for_stderr("backlog");
+    kperf.write("crash", "");
+    let text = run.wait().assert_exit_code(1).text().replace(',', "");
+
+    let report = kperf.json("r.json");
+    let latency = distribution(&report, "create_to_ready");
+    let [measured, missing] =
+        [&latency["times"]["count"], &latency["missing"]].map(|count| count.as_u64().unwrap());
+    let unstarted = 3000 - measured - missing;
+    assert!(
+        text.contains(&format!(" {unstarted} not started")),
+        "{text}"
+    );
+    assert!(
+        !text.contains(&format!(" {} missing", missing + unstarted)),
+        "{text}"
+    );
+    assert_eq!(report["thresholds"][0]["passed"], false, "{text}");
+}
+
+#[test]
+fn preview_for_a_control_plane_names_it_and_accepts_its_kinds() {
+    let kperf = kperf!();
+    for name in ["manager", "bin/etcd", "bin/kube-apiserver"] {
+        write_program(&kperf, name, "exit 1");
+    }
+    let mut program = manager();
+    program["webhooks"] = json!(9443);
+    let object = |version, kind| json!({"manifest": {"apiVersion": version, "kind": kind, "metadata": {"name": "a"}}});
+    let webhooks = object(
+        "admissionregistration.k8s.io/v1",
+        "MutatingWebhookConfiguration",
+    );
+    for (kind, is_typo) in [("ConfigMap", false), ("ConfigMop", true)] {
+        let file = flow(&[webhooks.clone(), object("v1", kind), program.clone()]);
+        kperf.write("test.yaml", &file.to_string());
+        let dry_run = [
+            "run",
+            "test.yaml",
+            "--control-plane=bin",
+            ALLOW,
+            "--dry-run",
+        ];
+        for command in [&["validate", "test.yaml"][..], &dry_run] {
+            let text = kperf.run(command).assert_exit_code(0).text();
+            assert!(text.contains("Target local control plane"), "{text}");
+            assert!(!text.contains("admissionregistration"), "{text}");
+            assert_eq!(text.contains("ConfigMop\""), is_typo, "{text}");
+        }
+    }
+}
+
+#[test]
+fn cluster_scoped_child_needs_a_cluster_scoped_owner() {
+    let kperf = kperf!();
+    let mut file = flow(&[]);
+    file["ready"]["child"] = json!({"apiVersion": "v1", "kind": "Namespace"});
+    kperf.write("test.yaml", &file.to_string());
+    for command in [
+        &["validate", "test.yaml"][..],
+        &["run", "test.yaml", "--sim"],
+    ] {
+        let text = kperf.run(command).assert_exit_code(2).text();
+        assert!(text.contains("Namespace is cluster-scoped"), "{text}");
+    }
+    file["manifest"]["kind"] = json!("Node");
+    kperf.write("test.yaml", &file.to_string());
+    kperf.run(&["validate", "test.yaml"]).assert_exit_code(0);
 }

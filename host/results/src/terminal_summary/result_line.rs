@@ -10,6 +10,7 @@ use super::{
 use crate::{
     compare::{Measure, capacity::CapacityMetrics, stored_result_reason},
     descriptor::{MetricRole, is_search, with_role},
+    local_processes::has_exited_program,
     overall_result::{no_success_outcome, no_successful_request, unfinished_workflow},
     threshold::{describe_exceeded_limits, undelivered_work},
 };
@@ -174,6 +175,7 @@ fn inconclusive_reason(report: &Report) -> &'static str {
 /// Empty if only the conclusion has the cause.
 fn error_reason(report: &Report) -> &'static str {
     match report.answer.outcome() {
+        _ if has_exited_program(report) => "a started program exited early",
         Some(Outcome::Incomplete) => "results are missing",
         _ if report.facts.has(ConditionKind::PluginTimedOut) => "timed out",
         // The cause may be the server or the set-up instead of the plugin.

@@ -13,6 +13,7 @@ use kperf_cluster::{
         cleanup::{Orphans, is_inaccessible, may_adopt},
     },
 };
+use kperf_formats::missing_samples::is_built_in_group;
 use kperf_input::common_keys::Readiness;
 use kperf_process::exit_code::{Exit, ExitError};
 use serde_json::Value;
@@ -150,8 +151,9 @@ impl Setup {
         session.sleep(remaining).await.map_err(at("setup"))
     }
 
-    /// Rejects a kind that the server does not serve and that no earlier step defines.
-    pub async fn check_kinds(&self, session: &Session) -> Result<(), ExitError> {
+    /// Rejects a kind that the server does not serve and that no earlier step defines. If the server only stands in for the
+    /// target, the built-in API groups that it lacks are not checked.
+    pub async fn check_kinds(&self, session: &Session, is_stand_in: bool) -> Result<(), ExitError> {
         let mut defined: Vec<Resource> = Vec::new();
         // An operator that is ready may have installed CRDs.
         let steps = self
@@ -163,7 +165,9 @@ impl Setup {
             let is_defined = defined
                 .iter()
                 .any(|resource| resource.kind == *kind && resource.api_version() == *version);
-            if !is_defined {
+            let is_skipped =
+                is_defined || is_stand_in && lacks_built_in_group(session, version).await;
+            if !is_skipped {
                 let resource = session.resource(version, kind).await;
                 resource.map_err(at(template.location()))?;
             }
@@ -210,7 +214,8 @@ impl Setup {
 
     /// Checks the kinds, the selectors and the namespace of `--namespace`. Changes nothing.
     pub async fn preflight(&self, session: &Session) -> Result<(), ExitError> {
-        self.check_kinds(session).await?;
+        let is_stand_in = false;
+        self.check_kinds(session, is_stand_in).await?;
         self.check_selectors(session).await?;
         let Some(name) = self.existing_namespace() else {
             return Ok(());
@@ -245,6 +250,16 @@ impl Setup {
             at("cannot create the run's namespace")(failure)
         })
     }
+}
+
+async fn lacks_built_in_group(session: &Session, api_version: &str) -> bool {
+    let (group, _) = api_version.split_once('/').unwrap_or_default();
+    // A group without a dot may be a typo.
+    if !group.contains('.') || !is_built_in_group(group) {
+        return false;
+    }
+    let served = session.cluster().resources().await;
+    served.is_ok_and(|served| served.iter().all(|resource| resource.group != group))
 }
 
 /// Returns false if the user is permitted neither to get the namespace nor to use any kind in it. Fails if it does not exist.

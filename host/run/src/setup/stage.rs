@@ -3,6 +3,8 @@
 use anyhow::anyhow;
 use kperf_cluster::access::cleanup_scope::CleanupScope;
 use kperf_process::exit_code::{Exit, ExitError};
+use kperf_report::EndState;
+use kperf_results::local_processes::EXITED_PROGRAM_KEY;
 
 use super::SetupListener;
 use crate::{
@@ -64,7 +66,16 @@ pub(crate) fn check_programs(
     // The program's exit has stopped the run, so any other error is only a consequence.
     let error = Exit::Failure.with_error(anyhow!("{}", failure.message));
     match (&mut active.state, stages) {
-        (RunState::Measured(measured), _) => measured.missing = Some(failure.message.clone()),
+        (RunState::Measured(measured), _) => {
+            measured.missing = Some(failure.message.clone());
+            if let Some(name) = &failure.exited_program {
+                let report = &mut measured.report;
+                report.ended = EndState::Failed.to_string();
+                report
+                    .environment
+                    .insert(EXITED_PROGRAM_KEY.to_owned(), name.clone());
+            }
+        }
         (_, Err(earlier)) => *earlier = error,
         (state, Ok(())) => *state = RunState::Failed(error),
     }

@@ -78,6 +78,7 @@ pub(super) fn run(
     // A dry run has no samples to evaluate.
     let job = Job {
         id: Some(id),
+        previews_control_plane: job.target.control_plane().is_some(),
         target: targets.choice,
         thresholds: Vec::new(),
         server: ServerMetrics::Off,

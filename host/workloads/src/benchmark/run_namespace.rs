@@ -16,6 +16,7 @@ use kperf_report::Severity;
 use kperf_results::names::code;
 use kperf_run::{
     Opening, Run,
+    job::Mode,
     output::live_progress::{LiveView, StepProgress},
     setup::{Programs, Setup, SetupListener},
 };
@@ -98,7 +99,10 @@ impl RunSetup {
         }
         if self.benchmark.is_dry_run() {
             // A dry run may target the simulator, which lacks kinds of the real cluster.
-            if let Err(error) = runtime.block_on(self.definition.check_kinds(&self.session)) {
+            let is_stand_in =
+                run.job.previews_control_plane || self.benchmark.mode == Mode::Validate;
+            let checked = self.definition.check_kinds(&self.session, is_stand_in);
+            if let Err(error) = runtime.block_on(checked) {
                 self.recorder
                     .add_finding(Severity::Warning, code::DRY_RUN, error.to_string());
             }

@@ -15,6 +15,7 @@ use run_result::missing_objects::{INFERRED_LABEL, descriptions};
 use super::{MAJORITY, Population};
 use crate::{
     descriptor::{MetricRole, with_role},
+    local_processes::has_exited_program,
     names::metric,
 };
 
@@ -71,6 +72,7 @@ impl<'a> Population<'a> {
 
     fn record_ending(&mut self, run: &Report) {
         self.was_cut_short = run.end_state() == Some(EndState::Interrupted)
+            || has_exited_program(run)
             || run.facts.has(ConditionKind::TimedOut)
             || run.facts.has(ConditionKind::PluginTimedOut);
         let has_unstarted = self.unfinished > 0 || self.count_pending(|age| age == 0.0) > 0;

@@ -25,6 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub(in crate::setup) struct Failure {
     /// Quotes no output, because reports and journals store it.
     pub(in crate::setup) message: String,
+    /// The name of the program, if it has exited.
+    pub(in crate::setup) exited_program: Option<String>,
     /// The last lines of the log, for the terminal.
     pub(in crate::setup) log_tail: Option<String>,
 }
@@ -107,18 +109,19 @@ impl Supervisor {
     pub(super) fn fail(&self, name: &str, reason: &str) {
         // An exit is the more likely cause.
         self.poll();
-        let running = self.running.lock();
-        if let Some(program) = running.iter().find(|program| program.spec.name == name) {
+        let mut running = self.running.lock();
+        if let Some(program) = running.iter_mut().find(|program| program.spec.name == name) {
             self.record(program, reason);
         }
     }
 
-    fn record(&self, Running { spec, process, .. }: &Running, reason: &str) {
+    fn record(&self, Running { spec, process, .. }: &mut Running, reason: &str) {
         self.failure.get_or_init(|| {
             let name = &spec.name;
             let tail = log_tail::redact(&process.log_tail(), spec);
             Failure {
                 message: format!("program {name} {reason}"),
+                exited_program: process.exit_status().map(|_| name.clone()),
                 log_tail: (!tail.is_empty())
                     .then(|| format!("the log of program {name} ends with:\n{tail}")),
             }
