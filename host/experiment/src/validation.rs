@@ -151,10 +151,13 @@ impl Experiment<'_> {
         variant: &Variant,
         warn: &mut dyn FnMut(Warning),
     ) -> Result<(), ExitError> {
+        let request = self
+            .request(variant)
+            .map_err(|error| in_variant(self.suggest_flag(error, variant), variant))?;
         for command in variant.commands() {
             let program = command.program();
             if let Some(location) = &command.location
-                && self.request(variant)?.names_component(program)
+                && request.names_component(program)
             {
                 bail_usage!("{location}: {}", kperf_plan::component_name_error(program));
             }
