@@ -167,9 +167,10 @@ fn leading_identifier(text: &str) -> String {
 }
 
 /// The top-level modules of `host/cluster`, from the highest layer to the lowest. A module may use only those listed after it.
-const CLUSTER_LAYERS: [&str; 11] = [
+const CLUSTER_LAYERS: [&str; 12] = [
     "provisioning",
     "run_preview",
+    "garbage_collector",
     "observe",
     "session",
     "object_tracking",
