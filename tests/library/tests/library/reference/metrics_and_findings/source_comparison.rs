@@ -189,7 +189,7 @@ fn every_entry_is_used_as_registered() {
                 .into_iter()
                 .flatten()
                 .filter(|site| {
-                    // `host/src/plugins` is not the directory `plugins`.
+                    // `host/input/src/plugins` is not the directory `plugins`.
                     let mut directories = site.path.split('/').take_while(|name| *name != "src");
                     // The host records the boundaries of buckets through the module that also reads them.
                     directories.any(|name| name == directory)
