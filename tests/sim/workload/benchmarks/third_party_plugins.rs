@@ -230,7 +230,7 @@ fn rejects_mixing_load_and_benchmark_flags() {
     kperf
         .run(&["run", "--plugin", "quorum_list", "--sim", "--allow", "sh"])
         .assert_exit_code(2)
-        .assert_stderr_contains(&["--allow", "benchmarks"]);
+        .assert_stderr_contains(&["--allow", "starts no program"]);
     kperf
         .run(&[
             "run",
