@@ -44,7 +44,7 @@ pub struct MetricDescriptor {
 
     /// The name of the row in a comparison, in which `{KEY}` stands for the value of a label.
     pub(crate) row: Option<String>,
-    measure: Option<Measure>,
+    pub(crate) measure: Option<Measure>,
     /// Makes the row an error ratio, and names the metric with the total.
     pub(crate) out_of: Option<String>,
     /// A smaller absolute change is no regression.

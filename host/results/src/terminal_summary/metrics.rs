@@ -3,19 +3,15 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{
-    Breakdown, Impact, Step, component,
-    missing_objects::descriptions,
-    names::metric::{CONTROLLER_CPU_PER_OBJECT, CONTROLLER_PEAK_MEMORY},
-    workflow,
-};
+use run_result::{Breakdown, Impact, Step, component, missing_objects::descriptions, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
     network, number_format, runners, server_metrics,
 };
 use crate::{
-    descriptor::{Descriptors, Visibility},
+    compare::Measure,
+    descriptor::{Descriptors, MetricDescriptor, Visibility},
     local_processes::aliases,
     lower_bound::BOUND_LABEL,
     names::metric,
@@ -89,9 +85,8 @@ fn describe_missing(latency: &Distribution, report: &Report) -> String {
 }
 
 /// True if the metric is a second measurement of a value that the table of the components has for the same process.
-fn repeats_component(metric: &Metric, report: &Report) -> bool {
-    let is_usage =
-        metric.name == CONTROLLER_CPU_PER_OBJECT || metric.name == CONTROLLER_PEAK_MEMORY;
+fn repeats_component(descriptor: &MetricDescriptor, report: &Report) -> bool {
+    let is_usage = matches!(descriptor.measure, Some(Measure::Cpu | Measure::Memory));
     is_usage && aliases(report).next().is_some()
 }
 
@@ -108,13 +103,14 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     let is_search = report.metrics.iter().any(Step::covers);
     let descriptors = Descriptors::from_report(report);
     let is_verbose_only = |metric: &Metric| {
-        let visibility = descriptors.get(&metric.name).summary;
+        let descriptor = descriptors.get(&metric.name);
+        let visibility = descriptor.summary;
         visibility == Visibility::Verbose
             // The metrics of single steps would displace the result of a search.
             || is_search && metric.label("part").is_some()
             || visibility == Visibility::Nonzero && metric.value == 0.0
             || is_subset(&metric.labels)
-            || repeats_component(metric, report)
+            || repeats_component(descriptor, report)
             || network::is_network_metric(report, metric)
     };
     let metrics: Vec<&Metric> = report
