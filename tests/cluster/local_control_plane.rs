@@ -56,11 +56,16 @@ fn check_and_example_load_pass_concurrently_with_envtest_programs() {
     let load = "run load.yaml --control-plane=bin --rate=20 --duration=3s --set=thresholds=null --output=json=load.json";
     let check = "check --control-plane=bin --duration=3s --output=json=check.json";
     let programs = [load, check].map(|arguments| start(&kperf, &temporary, arguments));
-    for mut program in programs {
-        let output = program.wait().assert_exit_code(0);
+    let outputs = programs.map(|mut program| program.wait());
+    let reports = ["load.json", "check.json"].map(|name| kperf.json(name));
+    for (output, report) in outputs.iter().zip(&reports) {
+        // `check` has its own latency thresholds, which a server without CPU time can fail.
+        let is_starved = output.code == Some(3)
+            && report["environment"]["machineCpuSaturated"] == "true"
+            && report["overall"]["failed"] == 0;
+        assert!(output.code == Some(0) || is_starved, "{}", output.text());
         assert!(!output.text().contains("cleanup"), "{}", output.text());
     }
-    let reports = ["load.json", "check.json"].map(|name| kperf.json(name));
     assert_ne!(reports[0]["server"], reports[1]["server"]);
     for report in reports {
         assert!(
@@ -70,7 +75,8 @@ fn check_and_example_load_pass_concurrently_with_envtest_programs() {
         );
     }
     assert_nothing_is_left(&temporary);
-    assert!(!kperf.path("kperf-results").exists());
+    let has_failed = outputs.iter().any(|output| output.code != Some(0));
+    assert_eq!(kperf.path("kperf-results").exists(), has_failed);
 }
 
 /// Nothing deletes the ClusterRole, so the set-up would fail on a control plane that is not new.
