@@ -91,7 +91,7 @@ impl Redactor {
         }
     }
 
-    /// Formats a command for a dry run. Only a command from a file is shown with its arguments, because somebody else
+    /// Formats a command for a dry run. Only a command from a file is shown with its arguments, because a third party
     /// may have written it.
     pub(super) fn preview(&self, command: &CommandSpec, values: &Map<String, Value>) -> String {
         match command.location {

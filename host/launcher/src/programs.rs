@@ -73,7 +73,7 @@ impl Programs {
         self.0.get(&component).map(PathBuf::as_path)
     }
 
-    /// Like [`Self::get`], with an error that says how to get the program.
+    /// Like [`Self::get`], but the error has installation instructions.
     pub fn require(&self, component: Component) -> anyhow::Result<&Path> {
         self.get(component).with_context(|| {
             let directory = self.get(Component::ApiServer).and_then(Path::parent);

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | `driver` | takes the objects through the warm-up, and through the batches or the flow |
 //! | `pacer` | queues each create when it is due |
-//! | `arrival_stats` | records how the measured creates kept their schedule |
+//! | `arrival_stats` | records the lag of the measured creates behind their schedule |
 //! | `progress` | passes the progress, the charts and the samples to the host during the measurement |
 //! | `results` | reports the metrics, and sums up the classes |
 
