@@ -7,7 +7,10 @@ use crate::names::metric;
 
 /// Marks a document whose descriptions do not come from the benchmark.
 pub const INFERRED_LABEL: &str = "inferred";
-const COSTS_PER_OBJECT: [&str; 4] = [
+const COSTS_PER_OBJECT: [&str; 7] = [
+    metric::CONTROLLER_API_CALLS_PER_OBJECT.as_str(),
+    metric::CONTROLLER_CONFLICTS_PER_OBJECT.as_str(),
+    metric::CONTROLLER_RECONCILES_PER_OBJECT.as_str(),
     metric::CONTROLLER_CPU_PER_OBJECT.as_str(),
     metric::CONTROLLER_REQUESTS_PER_OBJECT.as_str(),
     metric::COMPONENT_CPU_PER_OBJECT.as_str(),

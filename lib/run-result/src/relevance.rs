@@ -7,7 +7,10 @@
 use kperf_formats::{finding_subjects::DETAIL, report_names::FindingCode};
 use kperf_report::{Finding, Report, Severity, ThresholdCause};
 
-use crate::{RunResult, component, has_finding, is_comparison, is_server_metric, names::code};
+use crate::{
+    RunResult, component, has_finding, is_comparison, is_server_metric, names::code,
+    per_object::PerObject,
+};
 
 pub struct Relevance<'a> {
     report: &'a Report,
@@ -46,7 +49,12 @@ impl<'a> Relevance<'a> {
             }
             code::SERVER_METRICS_FORBIDDEN if is_note => has_server_threshold(report),
             code::SERVER_WINDOW_BEGINS_EARLY if is_note => {
-                has_server_threshold(report) || report.metrics.iter().any(component::covers)
+                // A controller's costs have a period of their own, and the other components are only their context.
+                let costs = PerObject::from_report(report);
+                let has_costs = report.metrics.iter().any(|metric| costs.covers(metric));
+                has_server_threshold(report)
+                    || has_component_threshold(report)
+                    || !has_costs && report.metrics.iter().any(component::covers)
             }
             _ => true,
         }
@@ -87,4 +95,9 @@ fn has_threshold_without_value(report: &Report) -> bool {
 fn has_server_threshold(report: &Report) -> bool {
     let mut thresholds = report.thresholds.iter();
     thresholds.any(|threshold| is_server_metric(&threshold.expression))
+}
+
+fn has_component_threshold(report: &Report) -> bool {
+    let mut thresholds = report.thresholds.iter();
+    thresholds.any(|threshold| threshold.expression.starts_with("component"))
 }

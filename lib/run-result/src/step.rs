@@ -25,19 +25,49 @@ impl<'a> Step<'a> {
         metrics.filter_map(Self::from_metric).collect()
     }
 
-    /// Returns the names of the last tries of the highest passing step and of the lowest failing step.
-    pub fn bounds(steps: &[Self]) -> Vec<&'a str> {
-        // Among equal values, `max_by` returns the last and `min_by` the first, so the failed steps are reversed.
-        let by_value = |a: &&Self, b: &&Self| a.value.total_cmp(&b.value);
-        let passed = steps.iter().filter(|step| step.passed).max_by(by_value);
-        let is_above =
-            |step: &&Self| !step.passed && passed.is_none_or(|passed| step.value > passed.value);
-        let failed = steps.iter().rev().filter(is_above).min_by(by_value);
-        passed
-            .into_iter()
-            .chain(failed)
-            .map(|step| step.name)
-            .collect()
+    /// Returns the names of the last passing step at the lower bound of a search, and of the last failing step at its upper
+    /// bound. Higher steps may have passed on a burst.
+    pub fn bounds(report: &'a Report) -> Vec<&'a str> {
+        let steps = Self::from_report(report);
+        let value = |names: &[&str]| {
+            let mut metrics = report.metrics.iter();
+            Some(metrics.find(|metric| names.contains(&&*metric.name))?.value)
+        };
+        let reported = (
+            value(&[metric::HIGHEST_RATE, metric::HIGHEST_COUNT]),
+            value(&[metric::LOWEST_RATE_MISSED, metric::LOWEST_COUNT_MISSED]),
+        );
+        let (lower, upper) = match reported {
+            (None, None) => Self::infer_bounds(&steps),
+            reported => reported,
+        };
+        let last_try = |value: Option<f64>, passed: bool| {
+            (steps.iter()).rfind(|step| Some(step.value) == value && step.passed == passed)
+        };
+        let bounds = [last_try(lower, true), last_try(upper, false)];
+        bounds.into_iter().flatten().map(|step| step.name).collect()
+    }
+
+    /// For an interrupted search, returns the highest pass below the lowest value whose last try failed, and that value.
+    fn infer_bounds(steps: &[Self]) -> (Option<f64>, Option<f64>) {
+        let is_failing = |value: &f64| {
+            let last_try = steps.iter().rfind(|step| step.value == *value);
+            last_try.is_some_and(|step| !step.passed)
+        };
+        let values = steps.iter().map(|step| step.value);
+        let upper = values.clone().filter(is_failing).reduce(f64::min);
+        let lower = values
+            .filter(|value| upper.is_none_or(|upper| *value < upper))
+            .reduce(f64::max);
+        (lower, upper)
+    }
+
+    /// Returns a test for the label `part` of a result. Of a search, the default views list only the steps of [`Self::bounds`].
+    pub fn listed_parts(report: &'a Report) -> impl Fn(Option<&str>) -> bool {
+        let bounds = Self::bounds(report);
+        move |part: Option<&str>| {
+            bounds.is_empty() || part.is_none() || bounds.iter().any(|step| Some(*step) == part)
+        }
     }
 
     /// Returns the name of the distribution that represents the steps, or `None` for the response time of their requests.

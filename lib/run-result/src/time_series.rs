@@ -10,7 +10,8 @@ use crate::{named, names::metric};
 /// The name of the report's document that holds the [`Timeline`].
 pub const DOCUMENT_NAME: &str = "timeline";
 /// The series of a benchmark's objects, each with the label `state`: their numbers, those that wait for a controller, and their
-/// rates. The rate with the state `planned` exists only if it varies.
+/// rates. The rate with the state `planned` exists only if it varies. The states `created`, `updated` and `deleted` count the
+/// writes that were sent, whether or not the server has accepted them.
 pub const OBJECTS: &str = "objects";
 pub const BACKLOG: &str = "backlog";
 pub const OBJECT_RATE: &str = "object_rate";

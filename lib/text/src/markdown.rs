@@ -78,12 +78,18 @@ fn split_punctuation(word: &str) -> (&str, &str, &str) {
     (prefix, core, rest.strip_prefix(core).unwrap_or_default())
 }
 
-/// Returns true for an alphanumeric word, which may be surrounded by punctuation.
+/// Returns true for an alphanumeric word, a rate such as `objects/s`, and a compound such as `client-side`. Punctuation may
+/// surround the word.
 fn is_plain(word: &str) -> bool {
-    let word = word.trim_start_matches(['(', '+', '-']);
+    let word = word.trim_start_matches('(');
     let word = word.trim_end_matches([')', ',', ';', ':', '.', '?', '%', '…', '-']);
     let is_letter = |c: char| c.is_alphanumeric() || matches!(c, '.' | '\'');
-    word.chars().all(is_letter) && !word.to_lowercase().contains("www.")
+    let unsigned = word.trim_start_matches(['+', '-']);
+    let stem = unsigned.strip_suffix("/s").unwrap_or(unsigned);
+    // With a digit, a compound may refer to an issue, as `GH-1` does. A flag starts with an empty part.
+    let is_compound =
+        (word.split('-')).all(|part| !part.is_empty() && part.chars().all(char::is_alphabetic));
+    is_compound || stem.chars().all(is_letter) && !word.to_lowercase().contains("www.")
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ use std::{fmt, ops::Deref};
 
 /// The label of the run context that is present with `--keep`.
 pub const KEEP_LABEL: &str = "kperf-host.io/keep";
+/// The label of the run context that is present with `--control-plane`.
+pub const LOCAL_CONTROL_PLANE_LABEL: &str = "kperf-host.io/local-control-plane";
 
 macro_rules! name_type {
     ($(#[$doc:meta])* $name:ident) => {

@@ -16,6 +16,8 @@ use crate::{
 
 /// The number of reasons in the footnote of one status.
 const MAX_REASONS: usize = 3;
+/// Replaces an uninformative interval. It is short, because a table of few runs has it in most cells.
+const TOO_WIDE: &str = "±?";
 
 /// Formats a value in one of the report's units, in the typography of an output.
 pub type FormatValue = fn(f64, &str) -> String;
@@ -23,10 +25,19 @@ pub type FormatValue = fn(f64, &str) -> String;
 #[derive(Debug)]
 pub struct FormattedTable<'a> {
     pub table: &'a Table,
+    /// One entry for each row.
+    pub variants: Vec<FormattedVariant<'a>>,
     /// The cells of each column, in the order of the rows.
     pub columns: Vec<Vec<FormattedCell<'a>>>,
     /// Each footnote starts with its marker.
     pub footnotes: Vec<String>,
+}
+
+#[derive(Debug)]
+pub struct FormattedVariant<'a> {
+    pub row: &'a Row,
+    /// The markers of the footnotes on the runs, which apply to all cells of the row. May be empty.
+    pub markers: String,
 }
 
 /// A text that does not apply is empty.
@@ -36,9 +47,9 @@ pub struct FormattedCell<'a> {
     pub cell: &'a Cell,
     /// `12.3 ms`, `≥ 5.00 s`, or the reason why there is no estimate, such as `invalid`.
     pub estimate: String,
-    /// `±3%`, `+160/-62%`, `±0.3 pp` for a ratio, or `(too few runs)`.
+    /// `±3%`, `+160/-62%`, `±0.3 pp` for a ratio, or `±?`.
     pub interval: String,
-    /// The markers of footnotes: `[1,2]`.
+    /// The marker of the cell's own footnote: `[1]`.
     pub markers: String,
     /// `+12%`, `32× lower` or `+1% n.s.`.
     pub change: String,
@@ -49,17 +60,12 @@ pub struct FormattedCell<'a> {
 impl<'a> FormattedTable<'a> {
     pub fn new(table: &'a Table, format: FormatValue) -> Self {
         let mut footnotes: Vec<String> = Vec::new();
-        let mut number_footnote = |text| {
-            let index = footnotes.iter().position(|known| *known == text);
-            footnotes.extend(index.is_none().then_some(text));
-            index.map_or(footnotes.len(), |index| index + 1).to_string()
-        };
+        let mut variants = Vec::new();
         let mut columns: Vec<Vec<_>> = table.columns.iter().map(|_| Vec::new()).collect();
         for row in &table.rows {
+            let markers = add_footnotes(&mut footnotes, row.problems());
+            variants.push(FormattedVariant { row, markers });
             for (index, (cell, column)) in row.cells.iter().zip(&table.columns).enumerate() {
-                let problems = row.problems().into_iter().chain(cell.reason.clone());
-                let numbers: Vec<String> = problems.map(&mut number_footnote).collect();
-                let markers = (!numbers.is_empty()).then(|| format!("[{}]", numbers.join(",")));
                 let unit = &column.unit;
                 let is_bound = table.compares_bound(row, index);
                 let change = cell
@@ -70,7 +76,7 @@ impl<'a> FormattedTable<'a> {
                     cell,
                     estimate: estimate_text(row, cell, unit, format),
                     interval: interval_text(cell, unit).unwrap_or_default(),
-                    markers: markers.unwrap_or_default(),
+                    markers: add_footnotes(&mut footnotes, cell.reason.clone()),
                     change: change.unwrap_or_default(),
                     change_interval: change_interval_text(cell, is_bound).unwrap_or_default(),
                 });
@@ -81,8 +87,46 @@ impl<'a> FormattedTable<'a> {
         }
         Self {
             table,
+            variants,
             columns,
             footnotes,
+        }
+    }
+
+    /// Explains the notation that the cells use. The table's notes follow.
+    pub fn legend(&self) -> Vec<String> {
+        let mut cells = self.columns.iter().flatten();
+        let has_wide_interval =
+            cells.any(|cell| cell.interval == TOO_WIDE || cell.change_interval.contains(TOO_WIDE));
+        self.table.legend(has_wide_interval)
+    }
+}
+
+/// Adds the texts that are new to `footnotes`, and returns the markers of all texts: `[1,2]`.
+fn add_footnotes(footnotes: &mut Vec<String>, texts: impl IntoIterator<Item = String>) -> String {
+    let numbers = Vec::from_iter(texts.into_iter().map(|text| {
+        let index = footnotes.iter().position(|known| *known == text);
+        footnotes.extend(index.is_none().then_some(text));
+        index.map_or(footnotes.len(), |index| index + 1).to_string()
+    }));
+    match numbers.is_empty() {
+        true => String::new(),
+        false => format!("[{}]", numbers.join(",")),
+    }
+}
+
+impl FormattedVariant<'_> {
+    /// Returns the number of valid runs, with the markers: `2 [1]`.
+    pub fn run_count(&self) -> String {
+        let text = format!("{} {}", self.row.valid_runs(), self.markers);
+        text.trim_end().to_owned()
+    }
+
+    /// Returns `NAME, n = 2 [1]`. `name` is the variant's name in the markup of the output.
+    pub fn heading(&self, name: &str) -> String {
+        match self.row.levels.is_empty() {
+            true => format!("n = {}", self.run_count()),
+            false => format!("{name}, n = {}", self.run_count()),
         }
     }
 }
@@ -139,7 +183,7 @@ fn interval_text(cell: &Cell, unit: &str) -> Option<String> {
         _ => reach * reach > MAX_INTERVAL_SPAN,
     };
     let (size, suffix) = match unit {
-        _ if is_too_wide => return Some(format!("({TOO_FEW_RUNS})")),
+        _ if is_too_wide => return Some(TOO_WIDE.to_owned()),
         "ratio" => (100.0 * margin, " pp"),
         "percent" => (margin, " pp"),
         _ if interval.low > 0.0 && reach >= 1.5 => {
@@ -162,7 +206,10 @@ fn change_interval_text(cell: &Cell, is_bound: bool) -> Option<String> {
         return None;
     }
     let text = format_cell_interval((interval.low, interval.high), "", is_bound)?;
-    Some(format!("({text})"))
+    match text == TOO_FEW_RUNS {
+        true => Some(format!("({TOO_WIDE})")),
+        false => Some(format!("({text})")),
+    }
 }
 
 fn change_text(change: Change, is_bound: bool, unit: &str, format: FormatValue) -> String {
@@ -244,8 +291,12 @@ impl Table {
             .collect()
     }
 
-    /// Explains the notation that the cells use. The table's notes follow.
-    pub fn legend(&self) -> Vec<String> {
+    /// Returns true if the table is narrower with a row for each metric, and a column for each variant.
+    pub fn has_more_metrics_than_variants(&self) -> bool {
+        self.columns.len() > self.rows.len()
+    }
+
+    fn legend(&self, has_wide_interval: bool) -> Vec<String> {
         let has_interval = self.cells().any(|cell| cell.interval.is_some());
         let has_single_run = self
             .cells()
@@ -264,8 +315,10 @@ impl Table {
             format!("{}% for {}", (100.0 * tolerance) as f32, titles.join(", "))
         }));
         let gate = format!("The tolerance is {}.", tolerances.join("; "));
+        let too_wide = format!("`{TOO_WIDE}` means {TOO_FEW_RUNS} for a useful interval.");
         let sentences = [
             (has_interval, "Values have 95% confidence intervals."),
+            (has_wide_interval, &too_wide),
             (has_single_run, "A single run has no confidence interval."),
             (has_bound(Bound::AtLeast), "≥ marks a lower bound."),
             (has_bound(Bound::AtMost), "≤ marks an upper bound."),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kperf_report::{Phase, Report, Series};
 
-use crate::Step;
+use crate::{Step, is_benchmark};
 
 /// Setting of a phase that created objects of the run's `setup`.
 pub const SETUP: &str = "setup";
@@ -16,6 +16,11 @@ pub fn is_setup(phase: &Phase) -> bool {
 /// Returns the phases without those of the set-up.
 pub fn phases<'a>(all: impl IntoIterator<Item = &'a Phase>) -> impl Iterator<Item = &'a Phase> {
     all.into_iter().filter(|phase| !is_setup(phase))
+}
+
+/// Returns whether the default views list the phase. They omit a benchmark's unmeasured phases, unless a request has failed.
+pub fn is_listed(report: &Report, phase: &Phase) -> bool {
+    !is_setup(phase) || phase.overall.failed > 0 || !is_benchmark(report)
 }
 
 /// Splits off the unmeasured phases at the start of the run, which share one row in a table of phases. Later unmeasured

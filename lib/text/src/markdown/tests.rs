@@ -6,6 +6,7 @@ fn plain_text_is_not_escaped() {
         "load p50",
         "regression: overall latency +12.0 % and 2 more (3 runs before, 3 after)",
         "the server's limit?",
+        "a client-side rate limit (at 6.5 objects/s)",
         "-",
     ] {
         assert_eq!(markdown(plain), plain);
@@ -28,6 +29,7 @@ fn wraps_potential_markup_in_code_spans() {
             "www.example.com **x** _y_",
             "`www.example.com` `**x**` `_y_`",
         ),
+        ("GH-1 --max-retries a/b", "`GH-1` `--max-retries` `a/b`"),
         ("a|b", "`a`\\|`b`"),
         ("a\\|b", "`a\\`\\|`b`"),
         ("a`b ``c", "```a`b``` ``` ``c ```"),
