@@ -1,7 +1,7 @@
 // Connects the benchmark to the host. Node.js cannot import the host's modules, so the logic is in `benchmark.js`.
 
-import cluster from 'kperf:benchmark/cluster@0.1.8';
-import run from 'kperf:benchmark/run@0.1.8';
+import cluster from 'kperf:benchmark/cluster@0.1.9';
+import run from 'kperf:benchmark/run@0.1.9';
 
 import { runBenchmark } from './benchmark.js';
 

@@ -256,7 +256,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -304,7 +304,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
             fn drop(_: i32, );
@@ -381,7 +381,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
@@ -422,7 +422,7 @@ pub mod kperf {
           let len2 = vec2.len();
           let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "discover"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -541,7 +541,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -628,7 +628,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -727,7 +727,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -818,7 +818,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -916,7 +916,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1023,7 +1023,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1133,7 +1133,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1261,7 +1261,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1364,7 +1364,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1464,7 +1464,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1595,7 +1595,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "declare"]
             fn wit_import11(_: *mut u8, _: usize, _: i32, );
@@ -1628,7 +1628,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
           unsafe extern "C" {
             #[link_name = "declare-creations"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, );
@@ -1658,7 +1658,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1691,7 +1691,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]bulk.unmeasured"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1796,7 +1796,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1887,7 +1887,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.events"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2071,7 +2071,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2223,7 +2223,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -2328,7 +2328,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2364,7 +2364,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -2393,7 +2393,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -2432,7 +2432,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2528,7 +2528,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch-url"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2642,7 +2642,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
             let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]call.exec"]
               fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2732,7 +2732,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]call.next"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2921,7 +2921,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
             fn drop(_: i32, );
@@ -2981,7 +2981,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]observer"]
             fn drop(_: i32, );
@@ -3043,7 +3043,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -3076,7 +3076,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -3168,7 +3168,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3302,7 +3302,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3445,7 +3445,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
           unsafe extern "C" {
             #[link_name = "checkpoint"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -3512,11 +3512,18 @@ pub mod kperf {
       impl Observer {
         #[allow(unused_unsafe, clippy::all)]
         /// Selects the components, without sending a request. `component` is an entry of the key `observe`, as JSON and without
-        /// `pprof`; none = the components that the user observes.
+        /// `pprof`; none = the components that the user observes. Since 0.1.9, the entry may have two more keys:
+        ///
+        /// - `groups`: up to 32 entries `{metric, by}`, each of which sums a metric by up to 8 labels. The metric's name may have a
+        ///   prefix. `finish` returns each sum as `observer_group`, with these labels and `metric`: the increase of a counter, or the
+        ///   peak of a gauge. `observer_machine_saturation` is the share of the period in which this machine had no idle CPU.
+        /// - `costs`: with `work`, `finish` scrapes up to 22 more times to measure `component_scrape_cpu_time`, and deducts it from the
+        ///   costs. With `idle`, the endpoint is scraped only at the start and the end of the period. Both return `component_scrapes`.
+        ///   For a third-party benchmark, neither includes the scrapes of the user's components.
         ///
         /// A third-party benchmark needs `--allow-url` for a `url`, and the grants of `call.fetch`
-        /// for a `service` or `pod`; it cannot use `pods`, `serviceAccount`, `caFile` or `serverName`. Failure codes: `invalid-config`
-        /// (with the hint `key`), `denied`, `too-many` (at most 16 may be open).
+        /// for a `service` or `pod`; it cannot use `pods`, `component`, `serviceAccount`, `caFile` or `serverName`. Failure codes:
+        /// `invalid-config` (with the hint `key`), `denied`, `too-many` (at most 16 may be open).
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3546,7 +3553,7 @@ pub mod kperf {
               },
             };let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]observer.create"]
               fn wit_import3(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -3650,7 +3657,7 @@ pub mod kperf {
               },
             };let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]observer.start"]
               fn wit_import3(_: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -3733,7 +3740,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]observer.stop"]
               fn wit_import0(_: i32, );
@@ -3778,7 +3785,7 @@ pub mod kperf {
               },
             };let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]observer.finish"]
               fn wit_import2(_: i32, _: i32, _: i64, _: *mut u8, );
@@ -3891,7 +3898,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]observer.warning-codes"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3943,7 +3950,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -4030,7 +4037,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -4062,7 +4069,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4111,6 +4118,20 @@ pub mod kperf {
           f.debug_struct("SetupSummary").field("total-bytes", &self.total_bytes).field("crds", &self.crds).finish()
         }
       }
+      /// The key `restartAt` of a started program. Since 0.1.9.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct Restart {
+        /// When the kill is due, in nanoseconds from the start of the measured period.
+        pub due_ns: u64,
+        /// When the host killed the program, on the clock of `now_ns`; none = not yet.
+        pub killed_ns: ::core::option::Option<u64>,
+      }
+      impl ::core::fmt::Debug for Restart {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Restart").field("due-ns", &self.due_ns).field("killed-ns", &self.killed_ns).finish()
+        }
+      }
       /// A program's exit status and output.
       #[derive(Clone, PartialEq)]
       pub struct ProgramEnd {
@@ -4157,7 +4178,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -4408,7 +4429,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4499,7 +4520,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 8+2*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "describe-setup"]
             fn wit_import1(_: *mut u8, );
@@ -4555,7 +4576,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "apply-setup"]
             fn wit_import1(_: *mut u8, );
@@ -4636,7 +4657,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "start-setup"]
             fn wit_import0();
@@ -4664,7 +4685,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "start-measurement"]
             fn wit_import0();
@@ -4690,7 +4711,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "start-cleanup"]
             fn wit_import0();
@@ -4699,6 +4720,66 @@ pub mod kperf {
           #[cfg(not(target_arch = "wasm32"))]
           unsafe extern "C" fn wit_import0() { unreachable!() }
           wit_import0();
+        }
+      }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Returns the restart that the user has planned, if any. Since 0.1.9.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// if let Some(killed_ns) = run::planned_restart().and_then(|restart| restart.killed_ns) {
+      ///     kperf_sdk::info!("the controller was killed {} ns ago", run::now_ns() - killed_ns);
+      /// }
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn planned_restart() -> ::core::option::Option<Restart>{
+        unsafe {
+
+          #[repr(align(8))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 32]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 32]);
+          let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
+          unsafe extern "C" {
+            #[link_name = "planned-restart"]
+            fn wit_import1(_: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import1(_: *mut u8, ) { unreachable!() }
+          wit_import1(ptr0);
+          let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+          let result6 = match l2 {
+            0 => None,
+            1 => {
+              let e = {
+                let l3 = *ptr0.add(8).cast::<i64>();
+                let l4 = i32::from(*ptr0.add(16).cast::<u8>());
+
+                Restart{
+                  due_ns: l3 as u64,
+                  killed_ns: match l4 {
+                    0 => None,
+                    1 => {
+                      let e = {
+                        let l5 = *ptr0.add(24).cast::<i64>();
+
+                        l5 as u64
+                      };
+                      Some(e)
+                    }
+                    _ => _rt::invalid_enum_discriminant(),
+                  },
+                }
+              };
+              Some(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result6
         }
       }
       #[allow(unused_unsafe, clippy::all)]
@@ -4734,7 +4815,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "validate-command"]
             fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -4834,7 +4915,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -4926,7 +5007,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -5018,7 +5099,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -5050,7 +5131,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "sleep"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5137,7 +5218,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "sleep-unless-stalled"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5222,7 +5303,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -5250,7 +5331,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5281,7 +5362,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5332,7 +5413,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5383,7 +5464,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5439,7 +5520,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -5585,7 +5666,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "evaluate"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -5724,7 +5805,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "thresholds"]
             fn wit_import1(_: *mut u8, );
@@ -5793,7 +5874,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "announce-threshold"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5823,7 +5904,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "withdraw-threshold"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5856,7 +5937,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-threshold"]
             fn wit_import2(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, );
@@ -5904,7 +5985,7 @@ pub mod kperf {
           }
           let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "monitor"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -5992,7 +6073,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -6037,7 +6118,7 @@ pub mod kperf {
           let len1 = vec1.len();
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "impact"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -6261,7 +6342,7 @@ pub mod kperf {
             },
           };let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "diagnose"]
             fn wit_import4(_: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -6560,7 +6641,7 @@ pub mod kperf {
           *ptr0.add(16+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result14;
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-diagnosis"]
             fn wit_import15(_: *mut u8, );
@@ -6589,7 +6670,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -6642,7 +6723,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6676,7 +6757,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6713,7 +6794,7 @@ pub mod kperf {
           let len3 = vec3.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.9")]
           unsafe extern "C" {
             #[link_name = "report-finding-about"]
             fn wit_import4(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -7047,7 +7128,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]latency-recorder"]
             fn drop(_: i32, );
@@ -7060,6 +7141,42 @@ pub mod kperf {
         }
       }
       
+      /// One of the latencies of an object. Since 0.1.9.
+      #[derive(Clone, PartialEq)]
+      pub struct NamedLatency {
+        /// The name of its distribution, for example `create_to_ready`.
+        pub name: _rt::String,
+        /// As in `object-latency`.
+        pub arrival_ns: u64,
+        /// The latency, or the reason why there is none.
+        pub sample: LatencySample,
+      }
+      impl ::core::fmt::Debug for NamedLatency {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("NamedLatency").field("name", &self.name).field("arrival-ns", &self.arrival_ns).field("sample", &self.sample).finish()
+        }
+      }
+      /// What happened to one measured object. Since 0.1.9.
+      #[derive(Clone, PartialEq)]
+      pub struct ObjectResult {
+        /// Empty for cluster-scoped kinds.
+        pub namespace: _rt::String,
+        /// Name of the object.
+        pub name: _rt::String,
+        /// The labels of its distributions, such as `class` and `part`.
+        pub labels: _rt::Vec::<Label>,
+        /// When the object was requested, in nanoseconds from the start of the run.
+        pub start_ns: u64,
+        /// At most 32 latencies.
+        pub latencies: _rt::Vec::<NamedLatency>,
+        /// `succeeded`, `failed`, `unfinished` (the benchmark gave up on it), `pending` (in progress at the end) or `not-measured`.
+        pub outcome: _rt::String,
+      }
+      impl ::core::fmt::Debug for ObjectResult {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("ObjectResult").field("namespace", &self.namespace).field("name", &self.name).field("labels", &self.labels).field("start-ns", &self.start_ns).field("latencies", &self.latencies).field("outcome", &self.outcome).finish()
+        }
+      }
       /// A statistic of latencies. Since 0.1.8.
       #[derive(Clone, Copy, PartialEq)]
       pub enum Statistic {
@@ -7196,7 +7313,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
@@ -7336,7 +7453,7 @@ pub mod kperf {
               },
             };let ptr11 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
             unsafe extern "C" {
               #[link_name = "report-latencies"]
               fn wit_import12(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, );
@@ -7470,7 +7587,7 @@ pub mod kperf {
               let len11 = vec11.len();
               let ptr12 = ret_area.0.as_mut_ptr().cast::<u8>();
               #[cfg(target_arch = "wasm32")]
-              #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+              #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
               unsafe extern "C" {
                 #[link_name = "report-latencies-by-arrival"]
                 fn wit_import13(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -7545,7 +7662,7 @@ pub mod kperf {
                 }
                 let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
                 #[cfg(target_arch = "wasm32")]
-                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
                 unsafe extern "C" {
                   #[link_name = "[static]latency-recorder.start"]
                   fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -7728,7 +7845,7 @@ pub mod kperf {
                     }
                     let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
                     #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                    #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
                     unsafe extern "C" {
                       #[link_name = "[method]latency-recorder.update"]
                       fn wit_import7(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -7814,7 +7931,7 @@ pub mod kperf {
                     let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 80]);
                     let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
                     #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                    #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
                     unsafe extern "C" {
                       #[link_name = "[method]latency-recorder.finish"]
                       fn wit_import1(_: i32, _: *mut u8, );
@@ -7902,427 +8019,2554 @@ pub mod kperf {
                 }
               }
               #[allow(unused_unsafe, clippy::all)]
-              /// Returns one result for each threshold, without adding anything to the report. Call it once the objects have had as much time
-              /// as the limits allow: objects that are pending, unfinished, uncreated or failed count as slower than any limit. A threshold is
-              /// inconclusive if its result depends on the bounds of samples, on untimed objects, or on a pause of the host. Since 0.1.8.
+              /// Reports objects that have ended; call it as they end, once for each object. With `--raw-data`, the host appends them to a
+              /// file. The report has only the slowest objects of each `part`, by their highest latency or pending age. Since 0.1.9.
               ///
               /// ```no_run
               /// # use kperf_sdk::benchmark::prelude::*;
               /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-              /// let samples = tracker.samples("sent", "running", clock::RECEIVED)?;
-              /// let p99 = LatencyThreshold::percentile("p99 of startup", 99.0, 5_000_000_000);
-              /// for result in tracking::evaluate_latencies(&samples, &[p99]) {
-              ///     run::report_threshold("startup latency", result.status, &result.message);
-              /// }
+              /// let sample = LatencySample::Exact(250_000_000);
+              /// let start_ns = run::now_ns();
+              /// tracking::report_object_results(&[tracking::ObjectResult {
+              ///     namespace,
+              ///     name: "web-0".to_owned(),
+              ///     labels: Vec::new(),
+              ///     start_ns,
+              ///     latencies: vec![tracking::NamedLatency { name: "startup".to_owned(), arrival_ns: start_ns, sample }],
+              ///     outcome: "succeeded".to_owned(),
+              /// }]);
               /// # Ok(()) }
               /// ```
               #[allow(async_fn_in_trait)]
-              pub fn evaluate_latencies(samples: &LatencySamples,thresholds: &[LatencyThreshold],) -> _rt::Vec::<ThresholdResult>{
+              pub fn report_object_results(objects: &[ObjectResult],) -> (){
                 unsafe {
-
-                  #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                  #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                  struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-                  let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-                  let LatencySamples{ objects:objects0, uncreated:uncreated0, failed:failed0, creations:creations0, } = samples;
-                  let vec2 = objects0;
-                  let len2 = vec2.len();
-                  let layout2 = _rt::alloc::Layout::from_size_align(vec2.len() * 32, 8).unwrap();
-                  let (result2, _cleanup2) = wit_bindgen::rt::Cleanup::new(layout2);for (i, e) in vec2.into_iter().enumerate() {
-                    let base = result2.add(i * 32);
+                  let mut cleanup_list = _rt::Vec::new();
+                  let vec12 = objects;
+                  let len12 = vec12.len();
+                  let layout12 = _rt::alloc::Layout::from_size_align(vec12.len() * (8+10*::core::mem::size_of::<*const u8>()), 8).unwrap();
+                  let (result12, _cleanup12) = wit_bindgen::rt::Cleanup::new(layout12);for (i, e) in vec12.into_iter().enumerate() {
+                    let base = result12.add(i * (8+10*::core::mem::size_of::<*const u8>()));
                     {
-                      match e {
-                        LatencySample::Exact(e) => {
-                          *base.add(0).cast::<u8>() = (0i32) as u8;
-                          *base.add(8).cast::<i64>() = _rt::as_i64(e);
-                        },
-                        LatencySample::Bounded(e) => {
-                          *base.add(0).cast::<u8>() = (1i32) as u8;
-                          let BoundedLatency{ value_ns:value_ns1, lower_ns:lower_ns1, upper_ns:upper_ns1, } = e;
-                          *base.add(8).cast::<i64>() = _rt::as_i64(value_ns1);
-                          *base.add(16).cast::<i64>() = _rt::as_i64(lower_ns1);
-                          *base.add(24).cast::<i64>() = _rt::as_i64(upper_ns1);
-                        },
-                        LatencySample::Untimed(e) => {
-                          *base.add(0).cast::<u8>() = (2i32) as u8;
-                          match e {
-                            Some(e) => {
-                              *base.add(8).cast::<u8>() = (1i32) as u8;
-                              *base.add(16).cast::<i64>() = _rt::as_i64(e);
+                      let ObjectResult{ namespace:namespace0, name:name0, labels:labels0, start_ns:start_ns0, latencies:latencies0, outcome:outcome0, } = e;
+                      let vec1 = namespace0;
+                      let ptr1 = vec1.as_ptr().cast::<u8>();
+                      let len1 = vec1.len();
+                      *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len1;
+                      *base.add(0).cast::<*mut u8>() = ptr1.cast_mut();
+                      let vec2 = name0;
+                      let ptr2 = vec2.as_ptr().cast::<u8>();
+                      let len2 = vec2.len();
+                      *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                      *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr2.cast_mut();
+                      let vec6 = labels0;
+                      let len6 = vec6.len();
+                      let layout6 = _rt::alloc::Layout::from_size_align(vec6.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                      let (result6, _cleanup6) = wit_bindgen::rt::Cleanup::new(layout6);cleanup_list.extend(_cleanup6);
+                      for (i, e) in vec6.into_iter().enumerate() {
+                        let base = result6.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        {
+                          let super::super::super::kperf::core::vocabulary::Label{ key:key3, value:value3, } = e;
+                          let vec4 = key3;
+                          let ptr4 = vec4.as_ptr().cast::<u8>();
+                          let len4 = vec4.len();
+                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+                          *base.add(0).cast::<*mut u8>() = ptr4.cast_mut();
+                          let vec5 = value3;
+                          let ptr5 = vec5.as_ptr().cast::<u8>();
+                          let len5 = vec5.len();
+                          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+                          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
+                        }
+                      }
+                      *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+                      *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result6;
+                      *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(start_ns0);
+                      let vec10 = latencies0;
+                      let len10 = vec10.len();
+                      let layout10 = _rt::alloc::Layout::from_size_align(vec10.len() * (40+2*::core::mem::size_of::<*const u8>()), 8).unwrap();
+                      let (result10, _cleanup10) = wit_bindgen::rt::Cleanup::new(layout10);cleanup_list.extend(_cleanup10);
+                      for (i, e) in vec10.into_iter().enumerate() {
+                        let base = result10.add(i * (40+2*::core::mem::size_of::<*const u8>()));
+                        {
+                          let NamedLatency{ name:name7, arrival_ns:arrival_ns7, sample:sample7, } = e;
+                          let vec8 = name7;
+                          let ptr8 = vec8.as_ptr().cast::<u8>();
+                          let len8 = vec8.len();
+                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+                          *base.add(0).cast::<*mut u8>() = ptr8.cast_mut();
+                          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(arrival_ns7);
+                          match sample7 {
+                            LatencySample::Exact(e) => {
+                              *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+                              *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(e);
                             },
-                            None => {
-                              {
-                                *base.add(8).cast::<u8>() = (0i32) as u8;
+                            LatencySample::Bounded(e) => {
+                              *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+                              let BoundedLatency{ value_ns:value_ns9, lower_ns:lower_ns9, upper_ns:upper_ns9, } = e;
+                              *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(value_ns9);
+                              *base.add(24+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(lower_ns9);
+                              *base.add(32+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(upper_ns9);
+                            },
+                            LatencySample::Untimed(e) => {
+                              *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (2i32) as u8;
+                              match e {
+                                Some(e) => {
+                                  *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+                                  *base.add(24+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(e);
+                                },
+                                None => {
+                                  {
+                                    *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+                                  }
+                                },
+                              };},
+                              LatencySample::Pending(e) => {
+                                *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (3i32) as u8;
+                                *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(e);
+                              },
+                              LatencySample::Unfinished=> {
+                                {
+                                  *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (4i32) as u8;
+                                }
                               }
-                            },
-                          };},
-                          LatencySample::Pending(e) => {
-                            *base.add(0).cast::<u8>() = (3i32) as u8;
-                            *base.add(8).cast::<i64>() = _rt::as_i64(e);
-                          },
-                          LatencySample::Unfinished=> {
-                            {
-                              *base.add(0).cast::<u8>() = (4i32) as u8;
                             }
                           }
                         }
+                        *base.add(8+7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
+                        *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result10;
+                        let vec11 = outcome0;
+                        let ptr11 = vec11.as_ptr().cast::<u8>();
+                        let len11 = vec11.len();
+                        *base.add(8+9*::core::mem::size_of::<*const u8>()).cast::<usize>() = len11;
+                        *base.add(8+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr11.cast_mut();
                       }
                     }
-                    let (result5_0,result5_1,result5_2,result5_3,result5_4,) = match creations0 {
-                      Some(e) => {
-                        let Creations{ plural:plural3, since_ns:since_ns3, is_filtered:is_filtered3, } = e;
-                        let vec4 = plural3;
-                        let ptr4 = vec4.as_ptr().cast::<u8>();
-                        let len4 = vec4.len();
 
-                        (1i32, ptr4.cast_mut(), len4, _rt::as_i64(since_ns3), match is_filtered3 { true => 1, false => 0 })
-                      },
-                      None => {
-                        (0i32, ::core::ptr::null_mut(), 0usize, 0i64, 0i32)
-                      },
-                    };let vec8 = thresholds;
-                    let len8 = vec8.len();
-                    let layout8 = _rt::alloc::Layout::from_size_align(vec8.len() * (24+2*::core::mem::size_of::<*const u8>()), 8).unwrap();
-                    let (result8, _cleanup8) = wit_bindgen::rt::Cleanup::new(layout8);for (i, e) in vec8.into_iter().enumerate() {
-                      let base = result8.add(i * (24+2*::core::mem::size_of::<*const u8>()));
-                      {
-                        let LatencyThreshold{ name:name6, statistic:statistic6, limit_ns:limit_ns6, } = e;
-                        let vec7 = name6;
-                        let ptr7 = vec7.as_ptr().cast::<u8>();
-                        let len7 = vec7.len();
-                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
-                        *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
-                        match statistic6 {
-                          Statistic::Percentile(e) => {
-                            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
-                            *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(e);
-                          },
-                          Statistic::Mean=> {
-                            {
-                              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
-                            }
-                          }
-                        }
-                        *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(limit_ns6);
-                      }
-                    }
-                    let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
                     #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                    #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
                     unsafe extern "C" {
-                      #[link_name = "evaluate-latencies"]
-                      fn wit_import10(_: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+                      #[link_name = "report-object-results"]
+                      fn wit_import13(_: *mut u8, _: usize, );
                     }
 
                     #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                    wit_import10(result2, len2, _rt::as_i64(uncreated0), _rt::as_i64(failed0), result5_0, result5_1, result5_2, result5_3, result5_4, result8, len8, ptr9);
-                    let l11 = *ptr9.add(0).cast::<*mut u8>();
-                    let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let base17 = l11;
-                    let len17 = l12;
-                    let mut result17 = _rt::Vec::with_capacity(len17);
-                    for i in 0..len17 {
-                      let base = base17.add(i * (3*::core::mem::size_of::<*const u8>()));
-                      let e17 = {
-                        let l13 = i32::from(*base.add(0).cast::<u8>());
-                        let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                        let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        let len16 = l15;
-                        let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
-
-                        ThresholdResult{
-                          status: super::super::super::kperf::benchmark::run::ThresholdStatus::_lift(l13 as u8),
-                          message: _rt::string_lift(bytes16),
-                        }
-                      };
-                      result17.push(e17);
-                    }
-                    _rt::cabi_dealloc(base17, len17 * (3*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                    let result18 = result17;
-                    result18
+                    unsafe extern "C" fn wit_import13(_: *mut u8, _: usize, ) { unreachable!() }
+                    wit_import13(result12, len12);
                   }
                 }
-                impl Tracker {
+                #[allow(unused_unsafe, clippy::all)]
+                /// Returns one result for each threshold, without adding anything to the report. Call it once the objects have had as much time
+                /// as the limits allow: objects that are pending, unfinished, uncreated or failed count as slower than any limit. A threshold is
+                /// inconclusive if its result depends on the bounds of samples, on untimed objects, or on a pause of the host. Since 0.1.8.
+                ///
+                /// ```no_run
+                /// # use kperf_sdk::benchmark::prelude::*;
+                /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                /// let samples = tracker.samples("sent", "running", clock::RECEIVED)?;
+                /// let p99 = LatencyThreshold::percentile("p99 of startup", 99.0, 5_000_000_000);
+                /// for result in tracking::evaluate_latencies(&samples, &[p99]) {
+                ///     run::report_threshold("startup latency", result.status, &result.message);
+                /// }
+                /// # Ok(()) }
+                /// ```
+                #[allow(async_fn_in_trait)]
+                pub fn evaluate_latencies(samples: &LatencySamples,thresholds: &[LatencyThreshold],) -> _rt::Vec::<ThresholdResult>{
+                  unsafe {
+
+                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                    struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                    let LatencySamples{ objects:objects0, uncreated:uncreated0, failed:failed0, creations:creations0, } = samples;
+                    let vec2 = objects0;
+                    let len2 = vec2.len();
+                    let layout2 = _rt::alloc::Layout::from_size_align(vec2.len() * 32, 8).unwrap();
+                    let (result2, _cleanup2) = wit_bindgen::rt::Cleanup::new(layout2);for (i, e) in vec2.into_iter().enumerate() {
+                      let base = result2.add(i * 32);
+                      {
+                        match e {
+                          LatencySample::Exact(e) => {
+                            *base.add(0).cast::<u8>() = (0i32) as u8;
+                            *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                          },
+                          LatencySample::Bounded(e) => {
+                            *base.add(0).cast::<u8>() = (1i32) as u8;
+                            let BoundedLatency{ value_ns:value_ns1, lower_ns:lower_ns1, upper_ns:upper_ns1, } = e;
+                            *base.add(8).cast::<i64>() = _rt::as_i64(value_ns1);
+                            *base.add(16).cast::<i64>() = _rt::as_i64(lower_ns1);
+                            *base.add(24).cast::<i64>() = _rt::as_i64(upper_ns1);
+                          },
+                          LatencySample::Untimed(e) => {
+                            *base.add(0).cast::<u8>() = (2i32) as u8;
+                            match e {
+                              Some(e) => {
+                                *base.add(8).cast::<u8>() = (1i32) as u8;
+                                *base.add(16).cast::<i64>() = _rt::as_i64(e);
+                              },
+                              None => {
+                                {
+                                  *base.add(8).cast::<u8>() = (0i32) as u8;
+                                }
+                              },
+                            };},
+                            LatencySample::Pending(e) => {
+                              *base.add(0).cast::<u8>() = (3i32) as u8;
+                              *base.add(8).cast::<i64>() = _rt::as_i64(e);
+                            },
+                            LatencySample::Unfinished=> {
+                              {
+                                *base.add(0).cast::<u8>() = (4i32) as u8;
+                              }
+                            }
+                          }
+                        }
+                      }
+                      let (result5_0,result5_1,result5_2,result5_3,result5_4,) = match creations0 {
+                        Some(e) => {
+                          let Creations{ plural:plural3, since_ns:since_ns3, is_filtered:is_filtered3, } = e;
+                          let vec4 = plural3;
+                          let ptr4 = vec4.as_ptr().cast::<u8>();
+                          let len4 = vec4.len();
+
+                          (1i32, ptr4.cast_mut(), len4, _rt::as_i64(since_ns3), match is_filtered3 { true => 1, false => 0 })
+                        },
+                        None => {
+                          (0i32, ::core::ptr::null_mut(), 0usize, 0i64, 0i32)
+                        },
+                      };let vec8 = thresholds;
+                      let len8 = vec8.len();
+                      let layout8 = _rt::alloc::Layout::from_size_align(vec8.len() * (24+2*::core::mem::size_of::<*const u8>()), 8).unwrap();
+                      let (result8, _cleanup8) = wit_bindgen::rt::Cleanup::new(layout8);for (i, e) in vec8.into_iter().enumerate() {
+                        let base = result8.add(i * (24+2*::core::mem::size_of::<*const u8>()));
+                        {
+                          let LatencyThreshold{ name:name6, statistic:statistic6, limit_ns:limit_ns6, } = e;
+                          let vec7 = name6;
+                          let ptr7 = vec7.as_ptr().cast::<u8>();
+                          let len7 = vec7.len();
+                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+                          *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
+                          match statistic6 {
+                            Statistic::Percentile(e) => {
+                              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (0i32) as u8;
+                              *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(e);
+                            },
+                            Statistic::Mean=> {
+                              {
+                                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<u8>() = (1i32) as u8;
+                              }
+                            }
+                          }
+                          *base.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(limit_ns6);
+                        }
+                      }
+                      let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                      unsafe extern "C" {
+                        #[link_name = "evaluate-latencies"]
+                        fn wit_import10(_: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: i64, _: i64, _: i32, _: *mut u8, _: usize, _: i64, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                      wit_import10(result2, len2, _rt::as_i64(uncreated0), _rt::as_i64(failed0), result5_0, result5_1, result5_2, result5_3, result5_4, result8, len8, ptr9);
+                      let l11 = *ptr9.add(0).cast::<*mut u8>();
+                      let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base17 = l11;
+                      let len17 = l12;
+                      let mut result17 = _rt::Vec::with_capacity(len17);
+                      for i in 0..len17 {
+                        let base = base17.add(i * (3*::core::mem::size_of::<*const u8>()));
+                        let e17 = {
+                          let l13 = i32::from(*base.add(0).cast::<u8>());
+                          let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len16 = l15;
+                          let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                          ThresholdResult{
+                            status: super::super::super::kperf::benchmark::run::ThresholdStatus::_lift(l13 as u8),
+                            message: _rt::string_lift(bytes16),
+                          }
+                        };
+                        result17.push(e17);
+                      }
+                      _rt::cabi_dealloc(base17, len17 * (3*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                      let result18 = result17;
+                      result18
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Starts the watch and returns after the initial list. Requires `list` and `watch`.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let tracker = Tracker::start(
+                    ///     &TrackerOptions::new("pods", Kind::new("v1", "Pod"), Scope::namespace(&namespace))
+                    ///         .milestone(Milestone::new("scheduled").when(Check::exists("/spec/nodeName")))
+                    ///         .milestone(Milestone::new("ready").when(Check::condition("Ready")))
+                    ///         .capture("/spec/nodeName"),
+                    /// )?;
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn start(options: &TrackerOptions,) -> ::core::result::Result<Tracker,Failure>{
+                      unsafe {
+                        let mut cleanup_list = _rt::Vec::new();
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let TrackerOptions{ name:name0, of:of0, within:within0, milestones:milestones0, capture:capture0, } = options;
+                        let vec1 = name0;
+                        let ptr1 = vec1.as_ptr().cast::<u8>();
+                        let len1 = vec1.len();
+                        let super::super::super::kperf::benchmark::cluster::Kind{ api_version:api_version2, kind:kind2, } = of0;
+                        let vec3 = api_version2;
+                        let ptr3 = vec3.as_ptr().cast::<u8>();
+                        let len3 = vec3.len();
+                        let vec4 = kind2;
+                        let ptr4 = vec4.as_ptr().cast::<u8>();
+                        let len4 = vec4.len();
+                        let super::super::super::kperf::benchmark::cluster::Scope{ namespace:namespace5, label_selector:label_selector5, field_selector:field_selector5, } = within0;
+                        let vec6 = namespace5;
+                        let ptr6 = vec6.as_ptr().cast::<u8>();
+                        let len6 = vec6.len();
+                        let vec7 = label_selector5;
+                        let ptr7 = vec7.as_ptr().cast::<u8>();
+                        let len7 = vec7.len();
+                        let vec8 = field_selector5;
+                        let ptr8 = vec8.as_ptr().cast::<u8>();
+                        let len8 = vec8.len();
+                        let vec17 = milestones0;
+                        let len17 = vec17.len();
+                        let layout17 = _rt::alloc::Layout::from_size_align(vec17.len() * (7*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                        let (result17, _cleanup17) = wit_bindgen::rt::Cleanup::new(layout17);for (i, e) in vec17.into_iter().enumerate() {
+                          let base = result17.add(i * (7*::core::mem::size_of::<*const u8>()));
+                          {
+                            let Milestone{ name:name9, checks:checks9, on_deletion:on_deletion9, api_time:api_time9, } = e;
+                            let vec10 = name9;
+                            let ptr10 = vec10.as_ptr().cast::<u8>();
+                            let len10 = vec10.len();
+                            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
+                            *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
+                            let vec15 = checks9;
+                            let len15 = vec15.len();
+                            let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                            let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);cleanup_list.extend(_cleanup15);
+                            for (i, e) in vec15.into_iter().enumerate() {
+                              let base = result15.add(i * (6*::core::mem::size_of::<*const u8>()));
+                              {
+                                let Check{ path:path11, op:op11, value:value11, } = e;
+                                let vec12 = path11;
+                                let ptr12 = vec12.as_ptr().cast::<u8>();
+                                let len12 = vec12.len();
+                                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+                                *base.add(0).cast::<*mut u8>() = ptr12.cast_mut();
+                                let vec13 = op11;
+                                let ptr13 = vec13.as_ptr().cast::<u8>();
+                                let len13 = vec13.len();
+                                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
+                                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr13.cast_mut();
+                                let vec14 = value11;
+                                let ptr14 = vec14.as_ptr().cast::<u8>();
+                                let len14 = vec14.len();
+                                *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+                                *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+                              }
+                            }
+                            *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+                            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
+                            *base.add(4*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match on_deletion9 { true => 1, false => 0 }) as u8;
+                            let vec16 = api_time9;
+                            let ptr16 = vec16.as_ptr().cast::<u8>();
+                            let len16 = vec16.len();
+                            *base.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len16;
+                            *base.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr16.cast_mut();
+                          }
+                        }
+                        let vec19 = capture0;
+                        let len19 = vec19.len();
+                        let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                        let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);for (i, e) in vec19.into_iter().enumerate() {
+                          let base = result19.add(i * (2*::core::mem::size_of::<*const u8>()));
+                          {
+                            let vec18 = e;
+                            let ptr18 = vec18.as_ptr().cast::<u8>();
+                            let len18 = vec18.len();
+                            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+                            *base.add(0).cast::<*mut u8>() = ptr18.cast_mut();
+                          }
+                        }
+                        let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[static]tracker.start"]
+                          fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                        wit_import21(ptr1.cast_mut(), len1, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8.cast_mut(), len8, result17, len17, result19, len19, ptr20);
+                        let l22 = i32::from(*ptr20.add(0).cast::<u8>());
+                        let result39 = match l22 {
+                          0 => {
+                            let e = {
+                              let l23 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                              Tracker::from_handle(l23 as u32)
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l24 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l25 = *ptr20.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len26 = l25;
+                              let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                              let l27 = *ptr20.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l28 = *ptr20.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len29 = l28;
+                              let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
+                              let l30 = *ptr20.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l31 = *ptr20.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base38 = l30;
+                              let len38 = l31;
+                              let mut result38 = _rt::Vec::with_capacity(len38);
+                              for i in 0..len38 {
+                                let base = base38.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e38 = {
+                                  let l32 = *base.add(0).cast::<*mut u8>();
+                                  let l33 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len34 = l33;
+                                  let bytes34 = _rt::Vec::from_raw_parts(l32.cast(), len34, len34);
+                                  let l35 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l36 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len37 = l36;
+                                  let bytes37 = _rt::Vec::from_raw_parts(l35.cast(), len37, len37);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes34),
+                                    value: _rt::string_lift(bytes37),
+                                  }
+                                };
+                                result38.push(e38);
+                              }
+                              _rt::cabi_dealloc(base38, len38 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes26),
+                                message: _rt::string_lift(bytes29),
+                                hints: result38,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result39
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Returns the number of objects seen so far and the number that reached each milestone.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let counts = tracker.counts();
+                    /// for milestone in &counts.milestones {
+                    ///     run::progress(&milestone.name, milestone.reached, counts.seen);
+                    /// }
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn counts(&self,) -> TrackerCounts{
+                      unsafe {
+
+                        #[repr(align(8))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 40+2*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.counts"]
+                          fn wit_import1(_: i32, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, ptr0);
+                        let l2 = *ptr0.add(0).cast::<i64>();
+                        let l3 = *ptr0.add(8).cast::<i64>();
+                        let l4 = *ptr0.add(16).cast::<*mut u8>();
+                        let l5 = *ptr0.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let base10 = l4;
+                        let len10 = l5;
+                        let mut result10 = _rt::Vec::with_capacity(len10);
+                        for i in 0..len10 {
+                          let base = base10.add(i * (8+2*::core::mem::size_of::<*const u8>()));
+                          let e10 = {
+                            let l6 = *base.add(0).cast::<*mut u8>();
+                            let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len8 = l7;
+                            let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                            let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+
+                            MilestoneCount{
+                              name: _rt::string_lift(bytes8),
+                              reached: l9 as u64,
+                            }
+                          };
+                          result10.push(e10);
+                        }
+                        _rt::cabi_dealloc(base10, len10 * (8+2*::core::mem::size_of::<*const u8>()), 8);
+                        let l11 = *ptr0.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                        let l12 = *ptr0.add(24+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                        let l13 = *ptr0.add(32+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                        let result14 = TrackerCounts{
+                          seen: l2 as u64,
+                          present: l3 as u64,
+                          milestones: result10,
+                          events: l11 as u64,
+                          reconnects: l12 as u64,
+                          relists: l13 as u64,
+                        };
+                        result14
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Waits until at least `count` objects have reached the milestone. A `timeout` failure reports how many did. The milestone
+                    /// `gone` counts deleted objects; `present` waits until at most `count` objects exist.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// // Ten pods, within a minute.
+                    /// tracker.wait("ready", 10, 60_000)?;
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn wait(&self,milestone: &str,count: u64,timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let vec0 = milestone;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.wait"]
+                          fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, ) { unreachable!() }
+                        wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, _rt::as_i64(&count), _rt::as_i64(&timeout_ms), ptr1);
+                        let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                        let result19 = match l3 {
+                          0 => {
+                            let e = ();
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len6 = l5;
+                              let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                              let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len9 = l8;
+                              let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                              let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base18 = l10;
+                              let len18 = l11;
+                              let mut result18 = _rt::Vec::with_capacity(len18);
+                              for i in 0..len18 {
+                                let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e18 = {
+                                  let l12 = *base.add(0).cast::<*mut u8>();
+                                  let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len14 = l13;
+                                  let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                                  let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len17 = l16;
+                                  let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes14),
+                                    value: _rt::string_lift(bytes17),
+                                  }
+                                };
+                                result18.push(e18);
+                              }
+                              _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes6),
+                                message: _rt::string_lift(bytes9),
+                                hints: result18,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result19
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Returns up to 1,000 objects starting at `offset`, in the order first seen. An empty list marks the end.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let mut pods = Vec::new();
+                    /// loop {
+                    ///     let page = tracker.objects(pods.len() as u64);
+                    ///     if page.is_empty() {
+                    ///         break;
+                    ///     }
+                    ///     pods.extend(page);
+                    /// }
+                    /// for pod in pods {
+                    ///     kperf_sdk::info!("{} is on the node {}", pod.name, pod.captures[0]);
+                    /// }
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn objects(&self,offset: u64,) -> _rt::Vec::<Tracked>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.objects"]
+                          fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
+                        let l2 = *ptr0.add(0).cast::<*mut u8>();
+                        let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let base27 = l2;
+                        let len27 = l3;
+                        let mut result27 = _rt::Vec::with_capacity(len27);
+                        for i in 0..len27 {
+                          let base = base27.add(i * (16+10*::core::mem::size_of::<*const u8>()));
+                          let e27 = {
+                            let l4 = *base.add(0).cast::<*mut u8>();
+                            let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len6 = l5;
+                            let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                            let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len9 = l8;
+                            let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                            let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len12 = l11;
+                            let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                            let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                            let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                            let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l16 = *base.add(16+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base20 = l15;
+                            let len20 = l16;
+                            let mut result20 = _rt::Vec::with_capacity(len20);
+                            for i in 0..len20 {
+                              let base = base20.add(i * 24);
+                              let e20 = {
+                                let l17 = *base.add(0).cast::<i64>();
+                                let l18 = *base.add(8).cast::<i64>();
+                                let l19 = i32::from(*base.add(16).cast::<u8>());
+
+                                Stamp{
+                                  received_ns: l17 as u64,
+                                  api_unix_us: l18 as u64,
+                                  exact: _rt::bool_lift(l19 as u8),
+                                }
+                              };
+                              result20.push(e20);
+                            }
+                            _rt::cabi_dealloc(base20, len20 * 24, 8);
+                            let l21 = *base.add(16+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l22 = *base.add(16+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base26 = l21;
+                            let len26 = l22;
+                            let mut result26 = _rt::Vec::with_capacity(len26);
+                            for i in 0..len26 {
+                              let base = base26.add(i * (2*::core::mem::size_of::<*const u8>()));
+                              let e26 = {
+                                let l23 = *base.add(0).cast::<*mut u8>();
+                                let l24 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len25 = l24;
+                                let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
+
+                                _rt::string_lift(bytes25)
+                              };
+                              result26.push(e26);
+                            }
+                            _rt::cabi_dealloc(base26, len26 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                            Tracked{
+                              namespace: _rt::string_lift(bytes6),
+                              name: _rt::string_lift(bytes9),
+                              uid: _rt::string_lift(bytes12),
+                              sent_ns: l13 as u64,
+                              answered_ns: l14 as u64,
+                              stamps: result20,
+                              captures: result26,
+                            }
+                          };
+                          result27.push(e27);
+                        }
+                        _rt::cabi_dealloc(base27, len27 * (16+10*::core::mem::size_of::<*const u8>()), 8);
+                        let result28 = result27;
+                        result28
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Like `objects`, with the time of each event. `objects` gives events that arrived together one time. Since 0.1.8.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let now_ns = run::now_ns();
+                    /// let samples: LatencySamples = (tracker.records(0).iter())
+                    ///     .map(|pod| LatencySample::between(&pod.timestamps[0], &pod.timestamps[1], now_ns))
+                    ///     .collect();
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn records(&self,offset: u64,) -> _rt::Vec::<ObjectRecord>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.records"]
+                          fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
+                        let l2 = *ptr0.add(0).cast::<*mut u8>();
+                        let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let base29 = l2;
+                        let len29 = l3;
+                        let mut result29 = _rt::Vec::with_capacity(len29);
+                        for i in 0..len29 {
+                          let base = base29.add(i * (24+10*::core::mem::size_of::<*const u8>()));
+                          let e29 = {
+                            let l4 = *base.add(0).cast::<*mut u8>();
+                            let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len6 = l5;
+                            let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                            let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len9 = l8;
+                            let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                            let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len12 = l11;
+                            let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                            let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                            let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                            let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                            let l16 = *base.add(24+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l17 = *base.add(24+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base22 = l16;
+                            let len22 = l17;
+                            let mut result22 = _rt::Vec::with_capacity(len22);
+                            for i in 0..len22 {
+                              let base = base22.add(i * 32);
+                              let e22 = {
+                                let l18 = *base.add(0).cast::<i64>();
+                                let l19 = *base.add(8).cast::<i64>();
+                                let l20 = *base.add(16).cast::<i64>();
+                                let l21 = i32::from(*base.add(24).cast::<u8>());
+
+                                Timestamp{
+                                  received_ns: l18 as u64,
+                                  burst_ns: l19 as u64,
+                                  api_unix_us: l20 as u64,
+                                  exact: _rt::bool_lift(l21 as u8),
+                                }
+                              };
+                              result22.push(e22);
+                            }
+                            _rt::cabi_dealloc(base22, len22 * 32, 8);
+                            let l23 = *base.add(24+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l24 = *base.add(24+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base28 = l23;
+                            let len28 = l24;
+                            let mut result28 = _rt::Vec::with_capacity(len28);
+                            for i in 0..len28 {
+                              let base = base28.add(i * (2*::core::mem::size_of::<*const u8>()));
+                              let e28 = {
+                                let l25 = *base.add(0).cast::<*mut u8>();
+                                let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len27 = l26;
+                                let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+
+                                _rt::string_lift(bytes27)
+                              };
+                              result28.push(e28);
+                            }
+                            _rt::cabi_dealloc(base28, len28 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                            ObjectRecord{
+                              namespace: _rt::string_lift(bytes6),
+                              name: _rt::string_lift(bytes9),
+                              uid: _rt::string_lift(bytes12),
+                              earliest_start_ns: l13 as u64,
+                              sent_ns: l14 as u64,
+                              response_ns: l15 as u64,
+                              timestamps: result22,
+                              captures: result28,
+                            }
+                          };
+                          result29.push(e29);
+                        }
+                        _rt::cabi_dealloc(base29, len29 * (24+10*::core::mem::size_of::<*const u8>()), 8);
+                        let result30 = result29;
+                        result30
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Returns the run's writes to up to 1,000 objects starting at `offset`, in the order of `objects`. Use them to measure a
+                    /// latency from each object's own update or deletion. Objects that the run did not create have no writes. Since 0.1.5.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// for (pod, writes) in tracker.objects(0).iter().zip(tracker.writes(0)) {
+                    ///     if let Some(deletion) = writes.deleted {
+                    ///         kperf_sdk::info!("the deletion of {} was sent at {} ns", pod.name, deletion.sent_ns);
+                    ///     }
+                    /// }
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn writes(&self,offset: u64,) -> _rt::Vec::<ObjectWrites>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.writes"]
+                          fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
+                        let l2 = *ptr0.add(0).cast::<*mut u8>();
+                        let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let base12 = l2;
+                        let len12 = l3;
+                        let mut result12 = _rt::Vec::with_capacity(len12);
+                        for i in 0..len12 {
+                          let base = base12.add(i * 64);
+                          let e12 = {
+                            let l4 = i32::from(*base.add(0).cast::<u8>());
+                            let l8 = i32::from(*base.add(32).cast::<u8>());
+
+                            ObjectWrites{
+                              updated: match l4 {
+                                0 => None,
+                                1 => {
+                                  let e = {
+                                    let l5 = *base.add(8).cast::<i64>();
+                                    let l6 = *base.add(16).cast::<i64>();
+                                    let l7 = *base.add(24).cast::<i64>();
+
+                                    WriteTiming{
+                                      sent_ns: l5 as u64,
+                                      answered_ns: l6 as u64,
+                                      generation: l7 as u64,
+                                    }
+                                  };
+                                  Some(e)
+                                }
+                                _ => _rt::invalid_enum_discriminant(),
+                              },
+                              deleted: match l8 {
+                                0 => None,
+                                1 => {
+                                  let e = {
+                                    let l9 = *base.add(40).cast::<i64>();
+                                    let l10 = *base.add(48).cast::<i64>();
+                                    let l11 = *base.add(56).cast::<i64>();
+
+                                    WriteTiming{
+                                      sent_ns: l9 as u64,
+                                      answered_ns: l10 as u64,
+                                      generation: l11 as u64,
+                                    }
+                                  };
+                                  Some(e)
+                                }
+                                _ => _rt::invalid_enum_discriminant(),
+                              },
+                            }
+                          };
+                          result12.push(e12);
+                        }
+                        _rt::cabi_dealloc(base12, len12 * 64, 8);
+                        let result13 = result12;
+                        result13
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Lets thresholds with an abort evaluate the distribution `name` before it is reported. Its latencies run from each object's
+                    /// `request` (`create`, `update` or `delete`) to the milestone. `planned` is the final number of objects. Failure code:
+                    /// `invalid`. Since 0.1.6.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// tracker.monitor_latency("startup", None, "create", "running", 100)?;
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn monitor_latency(&self,name: &str,part: ::core::option::Option<&str>,request: &str,milestone: &str,planned: u64,) -> ::core::result::Result<(),Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let vec0 = name;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let (result2_0,result2_1,result2_2,) = match part {
+                          Some(e) => {
+                            let vec1 = e;
+                            let ptr1 = vec1.as_ptr().cast::<u8>();
+                            let len1 = vec1.len();
+
+                            (1i32, ptr1.cast_mut(), len1)
+                          },
+                          None => {
+                            (0i32, ::core::ptr::null_mut(), 0usize)
+                          },
+                        };let vec3 = request;
+                        let ptr3 = vec3.as_ptr().cast::<u8>();
+                        let len3 = vec3.len();
+                        let vec4 = milestone;
+                        let ptr4 = vec4.as_ptr().cast::<u8>();
+                        let len4 = vec4.len();
+                        let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.monitor-latency"]
+                          fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
+                        wit_import6((self).handle() as i32, ptr0.cast_mut(), len0, result2_0, result2_1, result2_2, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, _rt::as_i64(&planned), ptr5);
+                        let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+                        let result23 = match l7 {
+                          0 => {
+                            let e = ();
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l8 = *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l9 = *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len10 = l9;
+                              let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                              let l11 = *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l12 = *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len13 = l12;
+                              let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                              let l14 = *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l15 = *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base22 = l14;
+                              let len22 = l15;
+                              let mut result22 = _rt::Vec::with_capacity(len22);
+                              for i in 0..len22 {
+                                let base = base22.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e22 = {
+                                  let l16 = *base.add(0).cast::<*mut u8>();
+                                  let l17 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len18 = l17;
+                                  let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                                  let l19 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l20 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len21 = l20;
+                                  let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes18),
+                                    value: _rt::string_lift(bytes21),
+                                  }
+                                };
+                                result22.push(e22);
+                              }
+                              _rt::cabi_dealloc(base22, len22 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes10),
+                                message: _rt::string_lift(bytes13),
+                                hints: result22,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result23
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Adds the latency between two milestones to the report as the distribution `name`, and returns its summary. Only objects
+                    /// that reached both milestones count. `from` and `to` are milestones; `from` may also be `sent` or `answered`. `clock` is
+                    /// `received` or `api`. A negative latency counts as 0, or as missing if `from` is `sent`.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let startup = tracker.report_latency("startup", &[], "sent", "ready", clock::RECEIVED)?;
+                    /// let is_fast = startup.p99_ns < 5_000_000_000;
+                    /// let verdict = Verdict::passed_if(is_fast, "99 % of the pods must be ready within 5 s");
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn report_latency(&self,name: &str,labels: &[Label],from: &str,to: &str,clock: &str,) -> ::core::result::Result<Latency,Failure>{
+                      unsafe {
+
+                        #[repr(align(8))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 80]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 80]);
+                        let vec0 = name;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let vec4 = labels;
+                        let len4 = vec4.len();
+                        let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                        let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
+                          let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
+                          {
+                            let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
+                            let vec2 = key1;
+                            let ptr2 = vec2.as_ptr().cast::<u8>();
+                            let len2 = vec2.len();
+                            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                            *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                            let vec3 = value1;
+                            let ptr3 = vec3.as_ptr().cast::<u8>();
+                            let len3 = vec3.len();
+                            *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
+                          }
+                        }
+                        let vec5 = from;
+                        let ptr5 = vec5.as_ptr().cast::<u8>();
+                        let len5 = vec5.len();
+                        let vec6 = to;
+                        let ptr6 = vec6.as_ptr().cast::<u8>();
+                        let len6 = vec6.len();
+                        let vec7 = clock;
+                        let ptr7 = vec7.as_ptr().cast::<u8>();
+                        let len7 = vec7.len();
+                        let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.report-latency"]
+                          fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                        wit_import9((self).handle() as i32, ptr0.cast_mut(), len0, result4, len4, ptr5.cast_mut(), len5, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8);
+                        let l10 = i32::from(*ptr8.add(0).cast::<u8>());
+                        let result35 = match l10 {
+                          0 => {
+                            let e = {
+                              let l11 = *ptr8.add(8).cast::<i64>();
+                              let l12 = *ptr8.add(16).cast::<i64>();
+                              let l13 = *ptr8.add(24).cast::<i64>();
+                              let l14 = *ptr8.add(32).cast::<i64>();
+                              let l15 = *ptr8.add(40).cast::<i64>();
+                              let l16 = *ptr8.add(48).cast::<i64>();
+                              let l17 = *ptr8.add(56).cast::<i64>();
+                              let l18 = *ptr8.add(64).cast::<i64>();
+                              let l19 = *ptr8.add(72).cast::<f64>();
+
+                              Latency{
+                                count: l11 as u64,
+                                missing: l12 as u64,
+                                min_ns: l13 as u64,
+                                p50_ns: l14 as u64,
+                                p90_ns: l15 as u64,
+                                p95_ns: l16 as u64,
+                                p99_ns: l17 as u64,
+                                max_ns: l18 as u64,
+                                mean_ns: l19,
+                              }
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l20 = *ptr8.add(8).cast::<*mut u8>();
+                              let l21 = *ptr8.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len22 = l21;
+                              let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+                              let l23 = *ptr8.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l24 = *ptr8.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len25 = l24;
+                              let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
+                              let l26 = *ptr8.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l27 = *ptr8.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base34 = l26;
+                              let len34 = l27;
+                              let mut result34 = _rt::Vec::with_capacity(len34);
+                              for i in 0..len34 {
+                                let base = base34.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e34 = {
+                                  let l28 = *base.add(0).cast::<*mut u8>();
+                                  let l29 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len30 = l29;
+                                  let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+                                  let l31 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l32 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len33 = l32;
+                                  let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes30),
+                                    value: _rt::string_lift(bytes33),
+                                  }
+                                };
+                                result34.push(e34);
+                              }
+                              _rt::cabi_dealloc(base34, len34 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes22),
+                                message: _rt::string_lift(bytes25),
+                                hints: result34,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result35
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Returns the samples that `report_latency` would report, so that the benchmark can complete or evaluate them. Objects that
+                    /// predate the tracker have none. Failure code: `invalid`. Since 0.1.8.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let mut samples = tracker.samples("sent", "running", clock::RECEIVED)?;
+                    /// // Each Deployment has 10 pods.
+                    /// samples.uncreated = (bulk.finish()?.succeeded * 10).saturating_sub(tracker.counts().seen);
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn samples(&self,from: &str,to: &str,clock: &str,) -> ::core::result::Result<LatencySamples,Failure>{
+                      unsafe {
+
+                        #[repr(align(8))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 48+4*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 48+4*::core::mem::size_of::<*const u8>()]);
+                        let vec0 = from;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let vec1 = to;
+                        let ptr1 = vec1.as_ptr().cast::<u8>();
+                        let len1 = vec1.len();
+                        let vec2 = clock;
+                        let ptr2 = vec2.as_ptr().cast::<u8>();
+                        let len2 = vec2.len();
+                        let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.samples"]
+                          fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                        wit_import4((self).handle() as i32, ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3);
+                        let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+                        let result41 = match l5 {
+                          0 => {
+                            let e = {
+                              let l6 = *ptr3.add(8).cast::<*mut u8>();
+                              let l7 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base17 = l6;
+                              let len17 = l7;
+                              let mut result17 = _rt::Vec::with_capacity(len17);
+                              for i in 0..len17 {
+                                let base = base17.add(i * 32);
+                                let e17 = {
+                                  let l8 = i32::from(*base.add(0).cast::<u8>());
+                                  let v16 = match l8 {
+                                    0 => {
+                                      let e16 = {
+                                        let l9 = *base.add(8).cast::<i64>();
+
+                                        l9 as u64
+                                      };
+                                      LatencySample::Exact(e16)
+                                    }
+                                    1 => {
+                                      let e16 = {
+                                        let l10 = *base.add(8).cast::<i64>();
+                                        let l11 = *base.add(16).cast::<i64>();
+                                        let l12 = *base.add(24).cast::<i64>();
+
+                                        BoundedLatency{
+                                          value_ns: l10 as u64,
+                                          lower_ns: l11 as u64,
+                                          upper_ns: l12 as u64,
+                                        }
+                                      };
+                                      LatencySample::Bounded(e16)
+                                    }
+                                    2 => {
+                                      let e16 = {
+                                        let l13 = i32::from(*base.add(8).cast::<u8>());
+
+                                        match l13 {
+                                          0 => None,
+                                          1 => {
+                                            let e = {
+                                              let l14 = *base.add(16).cast::<i64>();
+
+                                              l14 as u64
+                                            };
+                                            Some(e)
+                                          }
+                                          _ => _rt::invalid_enum_discriminant(),
+                                        }
+                                      };
+                                      LatencySample::Untimed(e16)
+                                    }
+                                    3 => {
+                                      let e16 = {
+                                        let l15 = *base.add(8).cast::<i64>();
+
+                                        l15 as u64
+                                      };
+                                      LatencySample::Pending(e16)
+                                    }
+                                    n => {
+                                      debug_assert_eq!(n, 4, "invalid enum discriminant");
+                                      LatencySample::Unfinished
+                                    }
+                                  };
+
+                                  v16
+                                };
+                                result17.push(e17);
+                              }
+                              _rt::cabi_dealloc(base17, len17 * 32, 8);
+                              let l18 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                              let l19 = *ptr3.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                              let l20 = i32::from(*ptr3.add(24+2*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                              LatencySamples{
+                                objects: result17,
+                                uncreated: l18 as u64,
+                                failed: l19 as u64,
+                                creations: match l20 {
+                                  0 => None,
+                                  1 => {
+                                    let e = {
+                                      let l21 = *ptr3.add(32+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                      let l22 = *ptr3.add(32+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                      let len23 = l22;
+                                      let bytes23 = _rt::Vec::from_raw_parts(l21.cast(), len23, len23);
+                                      let l24 = *ptr3.add(32+4*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                                      let l25 = i32::from(*ptr3.add(40+4*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                                      Creations{
+                                        plural: _rt::string_lift(bytes23),
+                                        since_ns: l24 as u64,
+                                        is_filtered: _rt::bool_lift(l25 as u8),
+                                      }
+                                    };
+                                    Some(e)
+                                  }
+                                  _ => _rt::invalid_enum_discriminant(),
+                                },
+                              }
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l26 = *ptr3.add(8).cast::<*mut u8>();
+                              let l27 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len28 = l27;
+                              let bytes28 = _rt::Vec::from_raw_parts(l26.cast(), len28, len28);
+                              let l29 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l30 = *ptr3.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len31 = l30;
+                              let bytes31 = _rt::Vec::from_raw_parts(l29.cast(), len31, len31);
+                              let l32 = *ptr3.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l33 = *ptr3.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base40 = l32;
+                              let len40 = l33;
+                              let mut result40 = _rt::Vec::with_capacity(len40);
+                              for i in 0..len40 {
+                                let base = base40.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e40 = {
+                                  let l34 = *base.add(0).cast::<*mut u8>();
+                                  let l35 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len36 = l35;
+                                  let bytes36 = _rt::Vec::from_raw_parts(l34.cast(), len36, len36);
+                                  let l37 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l38 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len39 = l38;
+                                  let bytes39 = _rt::Vec::from_raw_parts(l37.cast(), len39, len39);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes36),
+                                    value: _rt::string_lift(bytes39),
+                                  }
+                                };
+                                result40.push(e40);
+                              }
+                              _rt::cabi_dealloc(base40, len40 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes28),
+                                message: _rt::string_lift(bytes31),
+                                hints: result40,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result41
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Returns the arrival of each object of `samples`, for `report_latencies_by_arrival`. Failure code: `invalid`. Since 0.1.8.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let arrivals_ns = tracker.arrivals("sent", "running", clock::RECEIVED)?;
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn arrivals(&self,from: &str,to: &str,clock: &str,) -> ::core::result::Result<_rt::Vec::<u64>,Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let vec0 = from;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let vec1 = to;
+                        let ptr1 = vec1.as_ptr().cast::<u8>();
+                        let len1 = vec1.len();
+                        let vec2 = clock;
+                        let ptr2 = vec2.as_ptr().cast::<u8>();
+                        let len2 = vec2.len();
+                        let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.arrivals"]
+                          fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                        wit_import4((self).handle() as i32, ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3);
+                        let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+                        let result24 = match l5 {
+                          0 => {
+                            let e = {
+                              let l6 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l7 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len8 = l7;
+
+                              <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8))
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l9 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l10 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len11 = l10;
+                              let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                              let l12 = *ptr3.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l13 = *ptr3.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len14 = l13;
+                              let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                              let l15 = *ptr3.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l16 = *ptr3.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base23 = l15;
+                              let len23 = l16;
+                              let mut result23 = _rt::Vec::with_capacity(len23);
+                              for i in 0..len23 {
+                                let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e23 = {
+                                  let l17 = *base.add(0).cast::<*mut u8>();
+                                  let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len19 = l18;
+                                  let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                                  let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len22 = l21;
+                                  let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes19),
+                                    value: _rt::string_lift(bytes22),
+                                  }
+                                };
+                                result23.push(e23);
+                              }
+                              _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes11),
+                                message: _rt::string_lift(bytes14),
+                                hints: result23,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result24
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Removes and returns up to 1,000 events, oldest first, without waiting. The host records them only after the first call. From
+                    /// then on, the tracker forgets deleted objects and stores no captures, so that it can follow any number of objects; use only
+                    /// `events` and `counts`. Fails if the watch has ended, and with `too-large` if 1,000,000 events or 256 MiB are unread. Since 0.1.8.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let events = tracker.events()?;
+                    /// let running = events.iter().filter(|event| event.satisfied[1] && !event.deleted);
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn events(&self,) -> ::core::result::Result<_rt::Vec::<ObjectEvent>,Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.events"]
+                          fn wit_import1(_: i32, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, ptr0);
+                        let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                        let result43 = match l2 {
+                          0 => {
+                            let e = {
+                              let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base27 = l3;
+                              let len27 = l4;
+                              let mut result27 = _rt::Vec::with_capacity(len27);
+                              for i in 0..len27 {
+                                let base = base27.add(i * (16+10*::core::mem::size_of::<*const u8>()));
+                                let e27 = {
+                                  let l5 = *base.add(0).cast::<*mut u8>();
+                                  let l6 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len7 = l6;
+                                  let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                                  let l8 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l9 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len10 = l9;
+                                  let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                                  let l11 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l12 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len13 = l12;
+                                  let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                                  let l14 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                                  let l15 = i32::from(*base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<u8>());
+                                  let l16 = i32::from(*base.add(9+6*::core::mem::size_of::<*const u8>()).cast::<u8>());
+                                  let l17 = *base.add(8+7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l18 = *base.add(8+8*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let base20 = l17;
+                                  let len20 = l18;
+                                  let mut result20 = _rt::Vec::with_capacity(len20);
+                                  for i in 0..len20 {
+                                    let base = base20.add(i * 1);
+                                    let e20 = {
+                                      let l19 = i32::from(*base.add(0).cast::<u8>());
+
+                                      _rt::bool_lift(l19 as u8)
+                                    };
+                                    result20.push(e20);
+                                  }
+                                  _rt::cabi_dealloc(base20, len20 * 1, 1);
+                                  let l21 = *base.add(8+9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l22 = *base.add(8+10*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let base26 = l21;
+                                  let len26 = l22;
+                                  let mut result26 = _rt::Vec::with_capacity(len26);
+                                  for i in 0..len26 {
+                                    let base = base26.add(i * (2*::core::mem::size_of::<*const u8>()));
+                                    let e26 = {
+                                      let l23 = *base.add(0).cast::<*mut u8>();
+                                      let l24 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                      let len25 = l24;
+                                      let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
+
+                                      _rt::string_lift(bytes25)
+                                    };
+                                    result26.push(e26);
+                                  }
+                                  _rt::cabi_dealloc(base26, len26 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                                  ObjectEvent{
+                                    namespace: _rt::string_lift(bytes7),
+                                    name: _rt::string_lift(bytes10),
+                                    uid: _rt::string_lift(bytes13),
+                                    received_ns: l14 as u64,
+                                    exact: _rt::bool_lift(l15 as u8),
+                                    deleted: _rt::bool_lift(l16 as u8),
+                                    satisfied: result20,
+                                    captures: result26,
+                                  }
+                                };
+                                result27.push(e27);
+                              }
+                              _rt::cabi_dealloc(base27, len27 * (16+10*::core::mem::size_of::<*const u8>()), 8);
+
+                              result27
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l28 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l29 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len30 = l29;
+                              let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+                              let l31 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l32 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len33 = l32;
+                              let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
+                              let l34 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l35 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base42 = l34;
+                              let len42 = l35;
+                              let mut result42 = _rt::Vec::with_capacity(len42);
+                              for i in 0..len42 {
+                                let base = base42.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e42 = {
+                                  let l36 = *base.add(0).cast::<*mut u8>();
+                                  let l37 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len38 = l37;
+                                  let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
+                                  let l39 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l40 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len41 = l40;
+                                  let bytes41 = _rt::Vec::from_raw_parts(l39.cast(), len41, len41);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes38),
+                                    value: _rt::string_lift(bytes41),
+                                  }
+                                };
+                                result42.push(e42);
+                              }
+                              _rt::cabi_dealloc(base42, len42 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes30),
+                                message: _rt::string_lift(bytes33),
+                                hints: result42,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result43
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Adds every object and its timestamps to the report.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// tracker.wait("ready", 10, 60_000)?;
+                    /// tracker.report_objects();
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn report_objects(&self,) -> (){
+                      unsafe {
+
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.report-objects"]
+                          fn wit_import0(_: i32, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
+                        wit_import0((self).handle() as i32);
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// With `--raw-data`, appends the objects that do not predate the tracker to the file of `report_object_results`. Each has the
+                    /// latencies `start_to_MILESTONE`, from its request or else from its first event. An object has succeeded unless it lacks the
+                    /// milestone `goal`. Later calls do nothing. Since 0.1.9.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// tracker.stop();
+                    /// tracker.report_results(&[], "ready");
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn report_results(&self,labels: &[Label],goal: &str,) -> (){
+                      unsafe {
+                        let vec3 = labels;
+                        let len3 = vec3.len();
+                        let layout3 = _rt::alloc::Layout::from_size_align(vec3.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                        let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(layout3);for (i, e) in vec3.into_iter().enumerate() {
+                          let base = result3.add(i * (4*::core::mem::size_of::<*const u8>()));
+                          {
+                            let super::super::super::kperf::core::vocabulary::Label{ key:key0, value:value0, } = e;
+                            let vec1 = key0;
+                            let ptr1 = vec1.as_ptr().cast::<u8>();
+                            let len1 = vec1.len();
+                            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len1;
+                            *base.add(0).cast::<*mut u8>() = ptr1.cast_mut();
+                            let vec2 = value0;
+                            let ptr2 = vec2.as_ptr().cast::<u8>();
+                            let len2 = vec2.len();
+                            *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr2.cast_mut();
+                          }
+                        }
+                        let vec4 = goal;
+                        let ptr4 = vec4.as_ptr().cast::<u8>();
+                        let len4 = vec4.len();
+
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.report-results"]
+                          fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) { unreachable!() }
+                        wit_import5((self).handle() as i32, result3, len3, ptr4.cast_mut(), len4);
+                      }
+                    }
+                  }
+                  impl Tracker {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Stops the watch. The recorded data remains readable.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// tracker.stop();
+                    /// run::report_metric("watch_events", tracker.counts().events as f64, "objects", &[]);
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn stop(&self,) -> (){
+                      unsafe {
+
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]tracker.stop"]
+                          fn wit_import0(_: i32, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
+                        wit_import0((self).handle() as i32);
+                      }
+                    }
+                  }
+
+                }
+
+                /// Runs load phases on the load engine, in the foreground or background. Each request is checked against the grants, like a
+                /// `cluster` call. A denied request ends the phase as `failed` and names the missing grant. Objects written by a load do not get
+                /// the run label, so POST, PUT and PATCH are limited to the run's own namespaces regardless of grants.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod load {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+                  /// Summary of a phase. The report has the full results.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Outcome {
+                    /// Requests that were sent.
+                    pub sent: u64,
+                    /// Requests that succeeded.
+                    pub succeeded: u64,
+                    /// Requests that failed.
+                    pub failed: u64,
+                    /// How long the load ran.
+                    pub length_ns: u64,
+                    /// Requests per second over that time.
+                    pub achieved_rate: f64,
+                    /// Median response time, measured from each request's scheduled send time.
+                    pub response_p50_ns: u64,
+                    /// 99th percentile of the response time.
+                    pub response_p99_ns: u64,
+                    /// `completed`, `interrupted` or `failed`.
+                    pub ended: _rt::String,
+                    /// The reason for a failure; otherwise empty.
+                    pub reason: _rt::String,
+                  }
+                  impl ::core::fmt::Debug for Outcome {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Outcome").field("sent", &self.sent).field("succeeded", &self.succeeded).field("failed", &self.failed).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("response-p50-ns", &self.response_p50_ns).field("response-p99-ns", &self.response_p99_ns).field("ended", &self.ended).field("reason", &self.reason).finish()
+                    }
+                  }
+                  /// A load that runs in the background.
+
+                  #[derive(Debug)]
+                  #[repr(transparent)]
+                  pub struct Phase{
+                    handle: _rt::Resource<Phase>,
+                  }
+
+                  impl Phase{
+                    #[doc(hidden)]
+                    pub unsafe fn from_handle(handle: u32) -> Self {
+                      Self {
+                        handle: unsafe { _rt::Resource::from_handle(handle) },
+                      }
+                    }
+
+                    #[doc(hidden)]
+                    pub fn take_handle(&self) -> u32 {
+                      _rt::Resource::take_handle(&self.handle)
+                    }
+
+                    #[doc(hidden)]
+                    pub fn handle(&self) -> u32 {
+                      _rt::Resource::handle(&self.handle)
+                    }
+                  }
+                  
+
+                  unsafe impl _rt::WasmResource for Phase{
+                    #[inline]
+                    unsafe fn drop(_handle: u32) {
+                      
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:benchmark/load@0.1.9")]
+                      unsafe extern "C" {
+                        #[link_name = "[resource-drop]phase"]
+                        fn drop(_: i32, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
+                      
+                      unsafe { drop(_handle as i32); }
+                    }
+                  }
+                  
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Starts the watch and returns after the initial list. Requires `list` and `watch`.
+                  /// Validates a load as `phase.start` would, without sending a request. Call it before the benchmark changes the cluster,
+                  /// and in a dry run, so that an invalid profile is rejected early. Failure codes: `invalid`, `denied`.
                   ///
                   /// ```no_run
                   /// # use kperf_sdk::benchmark::prelude::*;
                   /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let tracker = Tracker::start(
-                  ///     &TrackerOptions::new("pods", Kind::new("v1", "Pod"), Scope::namespace(&namespace))
-                  ///         .milestone(Milestone::new("scheduled").when(Check::exists("/spec/nodeName")))
-                  ///         .milestone(Milestone::new("ready").when(Check::condition("Ready")))
-                  ///         .capture("/spec/nodeName"),
-                  /// )?;
+                  /// let profile = json!({ "version": 1, "specs": [{
+                  ///     "rate": 100, "duration": 5,
+                  ///     "requests": [{ "shares": 1, "staleList": { "version": "v1", "resource": "pods" } }],
+                  /// }] });
+                  /// load::validate("lists", &profile.to_string(), 1)
+                  ///     .map_err(|failure| Failure::invalid_config("lists", failure.message))?;
                   /// # Ok(()) }
                   /// ```
                   #[allow(async_fn_in_trait)]
-                  pub fn start(options: &TrackerOptions,) -> ::core::result::Result<Tracker,Failure>{
+                  pub fn validate(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<(),Failure>{
                     unsafe {
-                      let mut cleanup_list = _rt::Vec::new();
 
                       #[cfg_attr(target_pointer_width="64", repr(align(8)))]
                       #[cfg_attr(target_pointer_width="32", repr(align(4)))]
                       struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
                       let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let TrackerOptions{ name:name0, of:of0, within:within0, milestones:milestones0, capture:capture0, } = options;
-                      let vec1 = name0;
+                      let vec0 = name;
+                      let ptr0 = vec0.as_ptr().cast::<u8>();
+                      let len0 = vec0.len();
+                      let vec1 = profile;
                       let ptr1 = vec1.as_ptr().cast::<u8>();
                       let len1 = vec1.len();
-                      let super::super::super::kperf::benchmark::cluster::Kind{ api_version:api_version2, kind:kind2, } = of0;
-                      let vec3 = api_version2;
-                      let ptr3 = vec3.as_ptr().cast::<u8>();
-                      let len3 = vec3.len();
-                      let vec4 = kind2;
-                      let ptr4 = vec4.as_ptr().cast::<u8>();
-                      let len4 = vec4.len();
-                      let super::super::super::kperf::benchmark::cluster::Scope{ namespace:namespace5, label_selector:label_selector5, field_selector:field_selector5, } = within0;
-                      let vec6 = namespace5;
-                      let ptr6 = vec6.as_ptr().cast::<u8>();
-                      let len6 = vec6.len();
-                      let vec7 = label_selector5;
-                      let ptr7 = vec7.as_ptr().cast::<u8>();
-                      let len7 = vec7.len();
-                      let vec8 = field_selector5;
-                      let ptr8 = vec8.as_ptr().cast::<u8>();
-                      let len8 = vec8.len();
-                      let vec17 = milestones0;
-                      let len17 = vec17.len();
-                      let layout17 = _rt::alloc::Layout::from_size_align(vec17.len() * (7*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                      let (result17, _cleanup17) = wit_bindgen::rt::Cleanup::new(layout17);for (i, e) in vec17.into_iter().enumerate() {
-                        let base = result17.add(i * (7*::core::mem::size_of::<*const u8>()));
-                        {
-                          let Milestone{ name:name9, checks:checks9, on_deletion:on_deletion9, api_time:api_time9, } = e;
-                          let vec10 = name9;
-                          let ptr10 = vec10.as_ptr().cast::<u8>();
-                          let len10 = vec10.len();
-                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
-                          *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
-                          let vec15 = checks9;
-                          let len15 = vec15.len();
-                          let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (6*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                          let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);cleanup_list.extend(_cleanup15);
-                          for (i, e) in vec15.into_iter().enumerate() {
-                            let base = result15.add(i * (6*::core::mem::size_of::<*const u8>()));
-                            {
-                              let Check{ path:path11, op:op11, value:value11, } = e;
-                              let vec12 = path11;
-                              let ptr12 = vec12.as_ptr().cast::<u8>();
-                              let len12 = vec12.len();
-                              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
-                              *base.add(0).cast::<*mut u8>() = ptr12.cast_mut();
-                              let vec13 = op11;
-                              let ptr13 = vec13.as_ptr().cast::<u8>();
-                              let len13 = vec13.len();
-                              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
-                              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr13.cast_mut();
-                              let vec14 = value11;
-                              let ptr14 = vec14.as_ptr().cast::<u8>();
-                              let len14 = vec14.len();
-                              *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-                              *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
-                            }
-                          }
-                          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-                          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
-                          *base.add(4*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match on_deletion9 { true => 1, false => 0 }) as u8;
-                          let vec16 = api_time9;
-                          let ptr16 = vec16.as_ptr().cast::<u8>();
-                          let len16 = vec16.len();
-                          *base.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len16;
-                          *base.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr16.cast_mut();
-                        }
-                      }
-                      let vec19 = capture0;
-                      let len19 = vec19.len();
-                      let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                      let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);for (i, e) in vec19.into_iter().enumerate() {
-                        let base = result19.add(i * (2*::core::mem::size_of::<*const u8>()));
-                        {
-                          let vec18 = e;
-                          let ptr18 = vec18.as_ptr().cast::<u8>();
-                          let len18 = vec18.len();
-                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-                          *base.add(0).cast::<*mut u8>() = ptr18.cast_mut();
-                        }
-                      }
-                      let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
                       #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                      #[link(wasm_import_module = "kperf:benchmark/load@0.1.9")]
                       unsafe extern "C" {
-                        #[link_name = "[static]tracker.start"]
-                        fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                        #[link_name = "validate"]
+                        fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                      wit_import21(ptr1.cast_mut(), len1, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8.cast_mut(), len8, result17, len17, result19, len19, ptr20);
-                      let l22 = i32::from(*ptr20.add(0).cast::<u8>());
-                      let result39 = match l22 {
+                      unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+                      wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
+                      let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+                      let result20 = match l4 {
                         0 => {
-                          let e = {
-                            let l23 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-
-                            Tracker::from_handle(l23 as u32)
-                          };
+                          let e = ();
                           Ok(e)
                         }
                         1 => {
                           let e = {
-                            let l24 = *ptr20.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l25 = *ptr20.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len26 = l25;
-                            let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
-                            let l27 = *ptr20.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l28 = *ptr20.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len29 = l28;
-                            let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
-                            let l30 = *ptr20.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l31 = *ptr20.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base38 = l30;
-                            let len38 = l31;
-                            let mut result38 = _rt::Vec::with_capacity(len38);
-                            for i in 0..len38 {
-                              let base = base38.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e38 = {
-                                let l32 = *base.add(0).cast::<*mut u8>();
-                                let l33 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len34 = l33;
-                                let bytes34 = _rt::Vec::from_raw_parts(l32.cast(), len34, len34);
-                                let l35 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l36 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len37 = l36;
-                                let bytes37 = _rt::Vec::from_raw_parts(l35.cast(), len37, len37);
+                            let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len7 = l6;
+                            let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                            let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len10 = l9;
+                            let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                            let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base19 = l11;
+                            let len19 = l12;
+                            let mut result19 = _rt::Vec::with_capacity(len19);
+                            for i in 0..len19 {
+                              let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e19 = {
+                                let l13 = *base.add(0).cast::<*mut u8>();
+                                let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len15 = l14;
+                                let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                                let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len18 = l17;
+                                let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
 
                                 super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes34),
-                                  value: _rt::string_lift(bytes37),
+                                  key: _rt::string_lift(bytes15),
+                                  value: _rt::string_lift(bytes18),
                                 }
                               };
-                              result38.push(e38);
+                              result19.push(e19);
                             }
-                            _rt::cabi_dealloc(base38, len38 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                            _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
 
                             super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes26),
-                              message: _rt::string_lift(bytes29),
-                              hints: result38,
+                              code: _rt::string_lift(bytes7),
+                              message: _rt::string_lift(bytes10),
+                              hints: result19,
                             }
                           };
                           Err(e)
                         }
                         _ => _rt::invalid_enum_discriminant(),
                       };
-                      result39
+                      result20
                     }
                   }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Returns the number of objects seen so far and the number that reached each milestone.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let counts = tracker.counts();
-                  /// for milestone in &counts.milestones {
-                  ///     run::progress(&milestone.name, milestone.reached, counts.seen);
-                  /// }
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn counts(&self,) -> TrackerCounts{
-                    unsafe {
+                  impl Phase {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Starts a load, and returns once it is connected and sending. `profile` is a load profile as JSON. Multiple specs run
+                    /// sequentially and use the first spec's connections. Its plugins are built-in names or files in the `--files` directory.
+                    ///
+                    /// Each of the `runners` executes the whole profile; 0 is treated as 1. The user chooses where they run: in this process, as
+                    /// a single load with rate, total, connections and clients multiplied by `runners`, or as a runner group in the cluster.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let profile = json!({ "version": 1, "specs": [{
+                    ///     "rate": 100, "duration": 5, "conns": 2, "client": 8,
+                    ///     "requests": [{
+                    ///         "shares": 1,
+                    ///         "staleList": { "version": "v1", "resource": "pods", "namespace": namespace },
+                    ///     }],
+                    /// }] });
+                    /// let phase = load::Phase::start("lists", &profile.to_string(), 1)?;
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn start(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<Phase,Failure>{
+                      unsafe {
 
-                      #[repr(align(8))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 40+2*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.counts"]
-                        fn wit_import1(_: i32, _: *mut u8, );
-                      }
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let vec0 = name;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let vec1 = profile;
+                        let ptr1 = vec1.as_ptr().cast::<u8>();
+                        let len1 = vec1.len();
+                        let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/load@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[static]phase.start"]
+                          fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
+                        }
 
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, ptr0);
-                      let l2 = *ptr0.add(0).cast::<i64>();
-                      let l3 = *ptr0.add(8).cast::<i64>();
-                      let l4 = *ptr0.add(16).cast::<*mut u8>();
-                      let l5 = *ptr0.add(16+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let base10 = l4;
-                      let len10 = l5;
-                      let mut result10 = _rt::Vec::with_capacity(len10);
-                      for i in 0..len10 {
-                        let base = base10.add(i * (8+2*::core::mem::size_of::<*const u8>()));
-                        let e10 = {
-                          let l6 = *base.add(0).cast::<*mut u8>();
-                          let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len8 = l7;
-                          let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-                          let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i64>();
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+                        wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
+                        let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+                        let result21 = match l4 {
+                          0 => {
+                            let e = {
+                              let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
 
-                          MilestoneCount{
-                            name: _rt::string_lift(bytes8),
-                            reached: l9 as u64,
+                              Phase::from_handle(l5 as u32)
+                            };
+                            Ok(e)
                           }
+                          1 => {
+                            let e = {
+                              let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len8 = l7;
+                              let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                              let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len11 = l10;
+                              let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                              let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base20 = l12;
+                              let len20 = l13;
+                              let mut result20 = _rt::Vec::with_capacity(len20);
+                              for i in 0..len20 {
+                                let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e20 = {
+                                  let l14 = *base.add(0).cast::<*mut u8>();
+                                  let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len16 = l15;
+                                  let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                                  let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len19 = l18;
+                                  let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes16),
+                                    value: _rt::string_lift(bytes19),
+                                  }
+                                };
+                                result20.push(e20);
+                              }
+                              _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes8),
+                                message: _rt::string_lift(bytes11),
+                                hints: result20,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
                         };
-                        result10.push(e10);
+                        result21
                       }
-                      _rt::cabi_dealloc(base10, len10 * (8+2*::core::mem::size_of::<*const u8>()), 8);
-                      let l11 = *ptr0.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                      let l12 = *ptr0.add(24+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                      let l13 = *ptr0.add(32+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                      let result14 = TrackerCounts{
-                        seen: l2 as u64,
-                        present: l3 as u64,
-                        milestones: result10,
-                        events: l11 as u64,
-                        reconnects: l12 as u64,
-                        relists: l13 as u64,
-                      };
-                      result14
                     }
                   }
+                  impl Phase {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Waits up to the timeout for the load to end, and returns whether it has. Use it instead of a sleep in loops that should
+                    /// last as long as the load. Failure code: `interrupted`.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// while !phase.ended_within(1_000)? {
+                    ///     run::progress("pods during the load", tracker.counts().present, 0);
+                    /// }
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn ended_within(&self,timeout_ms: u64,) -> ::core::result::Result<bool,Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/load@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]phase.ended-within"]
+                          fn wit_import1(_: i32, _: i64, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, _rt::as_i64(&timeout_ms), ptr0);
+                        let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                        let result19 = match l2 {
+                          0 => {
+                            let e = {
+                              let l3 = i32::from(*ptr0.add(::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                              _rt::bool_lift(l3 as u8)
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l4 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l5 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len6 = l5;
+                              let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                              let l7 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l8 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len9 = l8;
+                              let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                              let l10 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l11 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base18 = l10;
+                              let len18 = l11;
+                              let mut result18 = _rt::Vec::with_capacity(len18);
+                              for i in 0..len18 {
+                                let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e18 = {
+                                  let l12 = *base.add(0).cast::<*mut u8>();
+                                  let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len14 = l13;
+                                  let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                                  let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len17 = l16;
+                                  let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes14),
+                                    value: _rt::string_lift(bytes17),
+                                  }
+                                };
+                                result18.push(e18);
+                              }
+                              _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes6),
+                                message: _rt::string_lift(bytes9),
+                                hints: result18,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result19
+                      }
+                    }
+                  }
+                  impl Phase {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Waits for the load to end. With multiple specs, the outcome covers all of them.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// let outcome = phase.wait()?;
+                    /// if outcome.ended == "failed" {
+                    ///     return Err(Failure::new("load", outcome.reason));
+                    /// }
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn wait(&self,) -> ::core::result::Result<Outcome,Failure>{
+                      unsafe {
+
+                        #[repr(align(8))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/load@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]phase.wait"]
+                          fn wit_import1(_: i32, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, ptr0);
+                        let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                        let result31 = match l2 {
+                          0 => {
+                            let e = {
+                              let l3 = *ptr0.add(8).cast::<i64>();
+                              let l4 = *ptr0.add(16).cast::<i64>();
+                              let l5 = *ptr0.add(24).cast::<i64>();
+                              let l6 = *ptr0.add(32).cast::<i64>();
+                              let l7 = *ptr0.add(40).cast::<f64>();
+                              let l8 = *ptr0.add(48).cast::<i64>();
+                              let l9 = *ptr0.add(56).cast::<i64>();
+                              let l10 = *ptr0.add(64).cast::<*mut u8>();
+                              let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len12 = l11;
+                              let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                              let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len15 = l14;
+                              let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+
+                              Outcome{
+                                sent: l3 as u64,
+                                succeeded: l4 as u64,
+                                failed: l5 as u64,
+                                length_ns: l6 as u64,
+                                achieved_rate: l7,
+                                response_p50_ns: l8 as u64,
+                                response_p99_ns: l9 as u64,
+                                ended: _rt::string_lift(bytes12),
+                                reason: _rt::string_lift(bytes15),
+                              }
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l16 = *ptr0.add(8).cast::<*mut u8>();
+                              let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len18 = l17;
+                              let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                              let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len21 = l20;
+                              let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+                              let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base30 = l22;
+                              let len30 = l23;
+                              let mut result30 = _rt::Vec::with_capacity(len30);
+                              for i in 0..len30 {
+                                let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e30 = {
+                                  let l24 = *base.add(0).cast::<*mut u8>();
+                                  let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len26 = l25;
+                                  let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                                  let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len29 = l28;
+                                  let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes26),
+                                    value: _rt::string_lift(bytes29),
+                                  }
+                                };
+                                result30.push(e30);
+                              }
+                              _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes18),
+                                message: _rt::string_lift(bytes21),
+                                hints: result30,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result31
+                      }
+                    }
+                  }
+                  impl Phase {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Stops the load early and waits for its outcome.
+                    ///
+                    /// ```no_run
+                    /// # use kperf_sdk::benchmark::prelude::*;
+                    /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                    /// // The load lasts as long as the pods take to start.
+                    /// tracker.wait("ready", 10, 60_000)?;
+                    /// let outcome = phase.stop()?;
+                    /// # Ok(()) }
+                    /// ```
+                    #[allow(async_fn_in_trait)]
+                    pub fn stop(&self,) -> ::core::result::Result<Outcome,Failure>{
+                      unsafe {
+
+                        #[repr(align(8))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:benchmark/load@0.1.9")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]phase.stop"]
+                          fn wit_import1(_: i32, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, ptr0);
+                        let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                        let result31 = match l2 {
+                          0 => {
+                            let e = {
+                              let l3 = *ptr0.add(8).cast::<i64>();
+                              let l4 = *ptr0.add(16).cast::<i64>();
+                              let l5 = *ptr0.add(24).cast::<i64>();
+                              let l6 = *ptr0.add(32).cast::<i64>();
+                              let l7 = *ptr0.add(40).cast::<f64>();
+                              let l8 = *ptr0.add(48).cast::<i64>();
+                              let l9 = *ptr0.add(56).cast::<i64>();
+                              let l10 = *ptr0.add(64).cast::<*mut u8>();
+                              let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len12 = l11;
+                              let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                              let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len15 = l14;
+                              let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+
+                              Outcome{
+                                sent: l3 as u64,
+                                succeeded: l4 as u64,
+                                failed: l5 as u64,
+                                length_ns: l6 as u64,
+                                achieved_rate: l7,
+                                response_p50_ns: l8 as u64,
+                                response_p99_ns: l9 as u64,
+                                ended: _rt::string_lift(bytes12),
+                                reason: _rt::string_lift(bytes15),
+                              }
+                            };
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l16 = *ptr0.add(8).cast::<*mut u8>();
+                              let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len18 = l17;
+                              let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                              let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len21 = l20;
+                              let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+                              let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base30 = l22;
+                              let len30 = l23;
+                              let mut result30 = _rt::Vec::with_capacity(len30);
+                              for i in 0..len30 {
+                                let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e30 = {
+                                  let l24 = *base.add(0).cast::<*mut u8>();
+                                  let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len26 = l25;
+                                  let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
+                                  let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len29 = l28;
+                                  let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes26),
+                                    value: _rt::string_lift(bytes29),
+                                  }
+                                };
+                                result30.push(e30);
+                              }
+                              _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes18),
+                                message: _rt::string_lift(bytes21),
+                                hints: result30,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result31
+                      }
+                    }
+                  }
+
                 }
-                impl Tracker {
+
+                /// Virtual nodes, which accept pods and report them as running without running any containers. kwok simulates the nodes from its
+                /// own pods in the cluster; the user chooses where those pods run. This interface requires only the grant `create:nodes`: kwok's
+                /// objects are outside the run's namespaces, and only the host manages them.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod nodes {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+                  /// A pool of identical nodes. Nodes are named `<name>-<number>`, starting at 0, and have the labels `type=kperf-virtualnodes`
+                  /// and `alpha.kperf.io/nodepool=<name>`. Pods must tolerate the taint `kperf.io/nodepool` (`NoSchedule`).
+                  #[derive(Clone, PartialEq)]
+                  pub struct Pool {
+                    /// Name of the pool, and prefix of its node names.
+                    pub name: _rt::String,
+                    /// Number of nodes.
+                    pub nodes: u32,
+                    /// CPU cores per node.
+                    pub cpu: u32,
+                    /// Memory per node.
+                    pub memory_gib: u32,
+                    /// Maximum number of pods per node.
+                    pub max_pods: u32,
+                    /// Additional node labels.
+                    pub labels: _rt::Vec::<Label>,
+                  }
+                  impl ::core::fmt::Debug for Pool {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Pool").field("name", &self.name).field("nodes", &self.nodes).field("cpu", &self.cpu).field("memory-gib", &self.memory_gib).field("max-pods", &self.max_pods).field("labels", &self.labels).finish()
+                    }
+                  }
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Waits until at least `count` objects have reached the milestone. A `timeout` failure reports how many did. The milestone
-                  /// `gone` counts deleted objects; `present` waits until at most `count` objects exist.
+                  /// Adds a pool and waits until its nodes are ready. The host deletes the pool at the end of the run, after the run's objects.
+                  /// Failure codes: those of `cluster`; `already-exists` means that a pool with this name exists.
                   ///
                   /// ```no_run
                   /// # use kperf_sdk::benchmark::prelude::*;
                   /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// // Ten pods, within a minute.
-                  /// tracker.wait("ready", 10, 60_000)?;
+                  /// nodes::add_pool(&nodes::Pool {
+                  ///     name: context.name("small"),
+                  ///     nodes: 10,
+                  ///     cpu: 8,
+                  ///     memory_gib: 32,
+                  ///     max_pods: 110,
+                  ///     labels: vec![("size", "small").into()],
+                  /// })?;
                   /// # Ok(()) }
                   /// ```
                   #[allow(async_fn_in_trait)]
-                  pub fn wait(&self,milestone: &str,count: u64,timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
+                  pub fn add_pool(pool: &Pool,) -> ::core::result::Result<(),Failure>{
                     unsafe {
 
                       #[cfg_attr(target_pointer_width="64", repr(align(8)))]
                       #[cfg_attr(target_pointer_width="32", repr(align(4)))]
                       struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
                       let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let vec0 = milestone;
+                      let Pool{ name:name0, nodes:nodes0, cpu:cpu0, memory_gib:memory_gib0, max_pods:max_pods0, labels:labels0, } = pool;
+                      let vec1 = name0;
+                      let ptr1 = vec1.as_ptr().cast::<u8>();
+                      let len1 = vec1.len();
+                      let vec5 = labels0;
+                      let len5 = vec5.len();
+                      let layout5 = _rt::alloc::Layout::from_size_align(vec5.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                      let (result5, _cleanup5) = wit_bindgen::rt::Cleanup::new(layout5);for (i, e) in vec5.into_iter().enumerate() {
+                        let base = result5.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        {
+                          let super::super::super::kperf::core::vocabulary::Label{ key:key2, value:value2, } = e;
+                          let vec3 = key2;
+                          let ptr3 = vec3.as_ptr().cast::<u8>();
+                          let len3 = vec3.len();
+                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                          *base.add(0).cast::<*mut u8>() = ptr3.cast_mut();
+                          let vec4 = value2;
+                          let ptr4 = vec4.as_ptr().cast::<u8>();
+                          let len4 = vec4.len();
+                          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+                          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
+                        }
+                      }
+                      let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.9")]
+                      unsafe extern "C" {
+                        #[link_name = "add-pool"]
+                        fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                      wit_import7(ptr1.cast_mut(), len1, _rt::as_i32(nodes0), _rt::as_i32(cpu0), _rt::as_i32(memory_gib0), _rt::as_i32(max_pods0), result5, len5, ptr6);
+                      let l8 = i32::from(*ptr6.add(0).cast::<u8>());
+                      let result24 = match l8 {
+                        0 => {
+                          let e = ();
+                          Ok(e)
+                        }
+                        1 => {
+                          let e = {
+                            let l9 = *ptr6.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l10 = *ptr6.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len11 = l10;
+                            let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                            let l12 = *ptr6.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l13 = *ptr6.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len14 = l13;
+                            let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                            let l15 = *ptr6.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l16 = *ptr6.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base23 = l15;
+                            let len23 = l16;
+                            let mut result23 = _rt::Vec::with_capacity(len23);
+                            for i in 0..len23 {
+                              let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e23 = {
+                                let l17 = *base.add(0).cast::<*mut u8>();
+                                let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len19 = l18;
+                                let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                                let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len22 = l21;
+                                let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+
+                                super::super::super::kperf::core::vocabulary::Label{
+                                  key: _rt::string_lift(bytes19),
+                                  value: _rt::string_lift(bytes22),
+                                }
+                              };
+                              result23.push(e23);
+                            }
+                            _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                            super::super::super::kperf::core::vocabulary::Failure{
+                              code: _rt::string_lift(bytes11),
+                              message: _rt::string_lift(bytes14),
+                              hints: result23,
+                            }
+                          };
+                          Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      };
+                      result24
+                    }
+                  }
+                  #[allow(unused_unsafe, clippy::all)]
+                  /// Deletes a pool that the run added.
+                  ///
+                  /// ```no_run
+                  /// # use kperf_sdk::benchmark::prelude::*;
+                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+                  /// nodes::delete_pool(&context.name("small"))?;
+                  /// # Ok(()) }
+                  /// ```
+                  #[allow(async_fn_in_trait)]
+                  pub fn delete_pool(name: &str,) -> ::core::result::Result<(),Failure>{
+                    unsafe {
+
+                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                      let vec0 = name;
                       let ptr0 = vec0.as_ptr().cast::<u8>();
                       let len0 = vec0.len();
                       let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
                       #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                      #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.9")]
                       unsafe extern "C" {
-                        #[link_name = "[method]tracker.wait"]
-                        fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
+                        #[link_name = "delete-pool"]
+                        fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, ) { unreachable!() }
-                      wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, _rt::as_i64(&count), _rt::as_i64(&timeout_ms), ptr1);
+                      unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                      wit_import2(ptr0.cast_mut(), len0, ptr1);
                       let l3 = i32::from(*ptr1.add(0).cast::<u8>());
                       let result19 = match l3 {
                         0 => {
@@ -8378,466 +10622,331 @@ pub mod kperf {
                       result19
                     }
                   }
+
                 }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Returns up to 1,000 objects starting at `offset`, in the order first seen. An empty list marks the end.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let mut pods = Vec::new();
-                  /// loop {
-                  ///     let page = tracker.objects(pods.len() as u64);
-                  ///     if page.is_empty() {
-                  ///         break;
-                  ///     }
-                  ///     pods.extend(page);
-                  /// }
-                  /// for pod in pods {
-                  ///     kperf_sdk::info!("{} is on the node {}", pod.name, pod.captures[0]);
-                  /// }
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn objects(&self,offset: u64,) -> _rt::Vec::<Tracked>{
-                    unsafe {
 
-                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.objects"]
-                        fn wit_import1(_: i32, _: i64, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
-                      let l2 = *ptr0.add(0).cast::<*mut u8>();
-                      let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let base27 = l2;
-                      let len27 = l3;
-                      let mut result27 = _rt::Vec::with_capacity(len27);
-                      for i in 0..len27 {
-                        let base = base27.add(i * (16+10*::core::mem::size_of::<*const u8>()));
-                        let e27 = {
-                          let l4 = *base.add(0).cast::<*mut u8>();
-                          let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len6 = l5;
-                          let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                          let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len9 = l8;
-                          let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                          let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len12 = l11;
-                          let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                          let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                          let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                          let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l16 = *base.add(16+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base20 = l15;
-                          let len20 = l16;
-                          let mut result20 = _rt::Vec::with_capacity(len20);
-                          for i in 0..len20 {
-                            let base = base20.add(i * 24);
-                            let e20 = {
-                              let l17 = *base.add(0).cast::<i64>();
-                              let l18 = *base.add(8).cast::<i64>();
-                              let l19 = i32::from(*base.add(16).cast::<u8>());
-
-                              Stamp{
-                                received_ns: l17 as u64,
-                                api_unix_us: l18 as u64,
-                                exact: _rt::bool_lift(l19 as u8),
-                              }
-                            };
-                            result20.push(e20);
-                          }
-                          _rt::cabi_dealloc(base20, len20 * 24, 8);
-                          let l21 = *base.add(16+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l22 = *base.add(16+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base26 = l21;
-                          let len26 = l22;
-                          let mut result26 = _rt::Vec::with_capacity(len26);
-                          for i in 0..len26 {
-                            let base = base26.add(i * (2*::core::mem::size_of::<*const u8>()));
-                            let e26 = {
-                              let l23 = *base.add(0).cast::<*mut u8>();
-                              let l24 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len25 = l24;
-                              let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
-
-                              _rt::string_lift(bytes25)
-                            };
-                            result26.push(e26);
-                          }
-                          _rt::cabi_dealloc(base26, len26 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          Tracked{
-                            namespace: _rt::string_lift(bytes6),
-                            name: _rt::string_lift(bytes9),
-                            uid: _rt::string_lift(bytes12),
-                            sent_ns: l13 as u64,
-                            answered_ns: l14 as u64,
-                            stamps: result20,
-                            captures: result26,
-                          }
-                        };
-                        result27.push(e27);
-                      }
-                      _rt::cabi_dealloc(base27, len27 * (16+10*::core::mem::size_of::<*const u8>()), 8);
-                      let result28 = result27;
-                      result28
+                /// Queries the Prometheus server given with `--prometheus`. Requires no grant.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod prometheus {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+                  /// The value of one series.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Sample {
+                    /// Labels of the series.
+                    pub labels: _rt::Vec::<Label>,
+                    /// Never NaN: such samples are omitted.
+                    pub value: f64,
+                  }
+                  impl ::core::fmt::Debug for Sample {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Sample").field("labels", &self.labels).field("value", &self.value).finish()
                     }
                   }
-                }
-                impl Tracker {
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Like `objects`, with the time of each event. `objects` gives events that arrived together one time. Since 0.1.8.
+                  /// Runs an instant query. Failure codes: `not-found` (no Prometheus is configured), `invalid` (Prometheus rejected the
+                  /// expression), `unreachable`, `too-large` (more than 100,000 samples), `interrupted`.
                   ///
                   /// ```no_run
                   /// # use kperf_sdk::benchmark::prelude::*;
                   /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let now_ns = run::now_ns();
-                  /// let samples: LatencySamples = (tracker.records(0).iter())
-                  ///     .map(|pod| LatencySample::between(&pod.timestamps[0], &pod.timestamps[1], now_ns))
-                  ///     .collect();
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn records(&self,offset: u64,) -> _rt::Vec::<ObjectRecord>{
-                    unsafe {
-
-                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.records"]
-                        fn wit_import1(_: i32, _: i64, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
-                      let l2 = *ptr0.add(0).cast::<*mut u8>();
-                      let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let base29 = l2;
-                      let len29 = l3;
-                      let mut result29 = _rt::Vec::with_capacity(len29);
-                      for i in 0..len29 {
-                        let base = base29.add(i * (24+10*::core::mem::size_of::<*const u8>()));
-                        let e29 = {
-                          let l4 = *base.add(0).cast::<*mut u8>();
-                          let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len6 = l5;
-                          let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                          let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len9 = l8;
-                          let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                          let l10 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l11 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len12 = l11;
-                          let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                          let l13 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                          let l14 = *base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                          let l15 = *base.add(16+6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                          let l16 = *base.add(24+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l17 = *base.add(24+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base22 = l16;
-                          let len22 = l17;
-                          let mut result22 = _rt::Vec::with_capacity(len22);
-                          for i in 0..len22 {
-                            let base = base22.add(i * 32);
-                            let e22 = {
-                              let l18 = *base.add(0).cast::<i64>();
-                              let l19 = *base.add(8).cast::<i64>();
-                              let l20 = *base.add(16).cast::<i64>();
-                              let l21 = i32::from(*base.add(24).cast::<u8>());
-
-                              Timestamp{
-                                received_ns: l18 as u64,
-                                burst_ns: l19 as u64,
-                                api_unix_us: l20 as u64,
-                                exact: _rt::bool_lift(l21 as u8),
-                              }
-                            };
-                            result22.push(e22);
-                          }
-                          _rt::cabi_dealloc(base22, len22 * 32, 8);
-                          let l23 = *base.add(24+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l24 = *base.add(24+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base28 = l23;
-                          let len28 = l24;
-                          let mut result28 = _rt::Vec::with_capacity(len28);
-                          for i in 0..len28 {
-                            let base = base28.add(i * (2*::core::mem::size_of::<*const u8>()));
-                            let e28 = {
-                              let l25 = *base.add(0).cast::<*mut u8>();
-                              let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len27 = l26;
-                              let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
-
-                              _rt::string_lift(bytes27)
-                            };
-                            result28.push(e28);
-                          }
-                          _rt::cabi_dealloc(base28, len28 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          ObjectRecord{
-                            namespace: _rt::string_lift(bytes6),
-                            name: _rt::string_lift(bytes9),
-                            uid: _rt::string_lift(bytes12),
-                            earliest_start_ns: l13 as u64,
-                            sent_ns: l14 as u64,
-                            response_ns: l15 as u64,
-                            timestamps: result22,
-                            captures: result28,
-                          }
-                        };
-                        result29.push(e29);
-                      }
-                      _rt::cabi_dealloc(base29, len29 * (24+10*::core::mem::size_of::<*const u8>()), 8);
-                      let result30 = result29;
-                      result30
-                    }
-                  }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Returns the run's writes to up to 1,000 objects starting at `offset`, in the order of `objects`. Use them to measure a
-                  /// latency from each object's own update or deletion. Objects that the run did not create have no writes. Since 0.1.5.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// for (pod, writes) in tracker.objects(0).iter().zip(tracker.writes(0)) {
-                  ///     if let Some(deletion) = writes.deleted {
-                  ///         kperf_sdk::info!("the deletion of {} was sent at {} ns", pod.name, deletion.sent_ns);
-                  ///     }
+                  /// for sample in prometheus::query("sum by (job) (process_resident_memory_bytes)")? {
+                  ///     run::report_metric("memory", sample.value, "bytes", &sample.labels);
                   /// }
                   /// # Ok(()) }
                   /// ```
                   #[allow(async_fn_in_trait)]
-                  pub fn writes(&self,offset: u64,) -> _rt::Vec::<ObjectWrites>{
-                    unsafe {
-
-                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.writes"]
-                        fn wit_import1(_: i32, _: i64, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, _rt::as_i64(&offset), ptr0);
-                      let l2 = *ptr0.add(0).cast::<*mut u8>();
-                      let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let base12 = l2;
-                      let len12 = l3;
-                      let mut result12 = _rt::Vec::with_capacity(len12);
-                      for i in 0..len12 {
-                        let base = base12.add(i * 64);
-                        let e12 = {
-                          let l4 = i32::from(*base.add(0).cast::<u8>());
-                          let l8 = i32::from(*base.add(32).cast::<u8>());
-
-                          ObjectWrites{
-                            updated: match l4 {
-                              0 => None,
-                              1 => {
-                                let e = {
-                                  let l5 = *base.add(8).cast::<i64>();
-                                  let l6 = *base.add(16).cast::<i64>();
-                                  let l7 = *base.add(24).cast::<i64>();
-
-                                  WriteTiming{
-                                    sent_ns: l5 as u64,
-                                    answered_ns: l6 as u64,
-                                    generation: l7 as u64,
-                                  }
-                                };
-                                Some(e)
-                              }
-                              _ => _rt::invalid_enum_discriminant(),
-                            },
-                            deleted: match l8 {
-                              0 => None,
-                              1 => {
-                                let e = {
-                                  let l9 = *base.add(40).cast::<i64>();
-                                  let l10 = *base.add(48).cast::<i64>();
-                                  let l11 = *base.add(56).cast::<i64>();
-
-                                  WriteTiming{
-                                    sent_ns: l9 as u64,
-                                    answered_ns: l10 as u64,
-                                    generation: l11 as u64,
-                                  }
-                                };
-                                Some(e)
-                              }
-                              _ => _rt::invalid_enum_discriminant(),
-                            },
-                          }
-                        };
-                        result12.push(e12);
-                      }
-                      _rt::cabi_dealloc(base12, len12 * 64, 8);
-                      let result13 = result12;
-                      result13
-                    }
-                  }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Lets thresholds with an abort evaluate the distribution `name` before it is reported. Its latencies run from each object's
-                  /// `request` (`create`, `update` or `delete`) to the milestone. `planned` is the final number of objects. Failure code:
-                  /// `invalid`. Since 0.1.6.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// tracker.monitor_latency("startup", None, "create", "running", 100)?;
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn monitor_latency(&self,name: &str,part: ::core::option::Option<&str>,request: &str,milestone: &str,planned: u64,) -> ::core::result::Result<(),Failure>{
+                  pub fn query(expression: &str,) -> ::core::result::Result<_rt::Vec::<Sample>,Failure>{
                     unsafe {
 
                       #[cfg_attr(target_pointer_width="64", repr(align(8)))]
                       #[cfg_attr(target_pointer_width="32", repr(align(4)))]
                       struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
                       let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let vec0 = name;
+                      let vec0 = expression;
                       let ptr0 = vec0.as_ptr().cast::<u8>();
                       let len0 = vec0.len();
-                      let (result2_0,result2_1,result2_2,) = match part {
-                        Some(e) => {
-                          let vec1 = e;
-                          let ptr1 = vec1.as_ptr().cast::<u8>();
-                          let len1 = vec1.len();
-
-                          (1i32, ptr1.cast_mut(), len1)
-                        },
-                        None => {
-                          (0i32, ::core::ptr::null_mut(), 0usize)
-                        },
-                      };let vec3 = request;
-                      let ptr3 = vec3.as_ptr().cast::<u8>();
-                      let len3 = vec3.len();
-                      let vec4 = milestone;
-                      let ptr4 = vec4.as_ptr().cast::<u8>();
-                      let len4 = vec4.len();
-                      let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
                       #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                      #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.9")]
                       unsafe extern "C" {
-                        #[link_name = "[method]tracker.monitor-latency"]
-                        fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, );
+                        #[link_name = "query"]
+                        fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import6(_: i32, _: *mut u8, _: usize, _: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
-                      wit_import6((self).handle() as i32, ptr0.cast_mut(), len0, result2_0, result2_1, result2_2, ptr3.cast_mut(), len3, ptr4.cast_mut(), len4, _rt::as_i64(&planned), ptr5);
-                      let l7 = i32::from(*ptr5.add(0).cast::<u8>());
-                      let result23 = match l7 {
+                      unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                      wit_import2(ptr0.cast_mut(), len0, ptr1);
+                      let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                      let result32 = match l3 {
                         0 => {
-                          let e = ();
+                          let e = {
+                            let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base16 = l4;
+                            let len16 = l5;
+                            let mut result16 = _rt::Vec::with_capacity(len16);
+                            for i in 0..len16 {
+                              let base = base16.add(i * (8+2*::core::mem::size_of::<*const u8>()));
+                              let e16 = {
+                                let l6 = *base.add(0).cast::<*mut u8>();
+                                let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let base14 = l6;
+                                let len14 = l7;
+                                let mut result14 = _rt::Vec::with_capacity(len14);
+                                for i in 0..len14 {
+                                  let base = base14.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                  let e14 = {
+                                    let l8 = *base.add(0).cast::<*mut u8>();
+                                    let l9 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                    let len10 = l9;
+                                    let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                                    let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                    let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                    let len13 = l12;
+                                    let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+
+                                    super::super::super::kperf::core::vocabulary::Label{
+                                      key: _rt::string_lift(bytes10),
+                                      value: _rt::string_lift(bytes13),
+                                    }
+                                  };
+                                  result14.push(e14);
+                                }
+                                _rt::cabi_dealloc(base14, len14 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                                let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<f64>();
+
+                                Sample{
+                                  labels: result14,
+                                  value: l15,
+                                }
+                              };
+                              result16.push(e16);
+                            }
+                            _rt::cabi_dealloc(base16, len16 * (8+2*::core::mem::size_of::<*const u8>()), 8);
+
+                            result16
+                          };
                           Ok(e)
                         }
                         1 => {
                           let e = {
-                            let l8 = *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l9 = *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len10 = l9;
-                            let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                            let l11 = *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l12 = *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len13 = l12;
-                            let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-                            let l14 = *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l15 = *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base22 = l14;
-                            let len22 = l15;
-                            let mut result22 = _rt::Vec::with_capacity(len22);
-                            for i in 0..len22 {
-                              let base = base22.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e22 = {
-                                let l16 = *base.add(0).cast::<*mut u8>();
-                                let l17 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len18 = l17;
-                                let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-                                let l19 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l20 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len21 = l20;
-                                let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
+                            let l17 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l18 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len19 = l18;
+                            let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                            let l20 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l21 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len22 = l21;
+                            let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+                            let l23 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l24 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base31 = l23;
+                            let len31 = l24;
+                            let mut result31 = _rt::Vec::with_capacity(len31);
+                            for i in 0..len31 {
+                              let base = base31.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e31 = {
+                                let l25 = *base.add(0).cast::<*mut u8>();
+                                let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len27 = l26;
+                                let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+                                let l28 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l29 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len30 = l29;
+                                let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
 
                                 super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes18),
-                                  value: _rt::string_lift(bytes21),
+                                  key: _rt::string_lift(bytes27),
+                                  value: _rt::string_lift(bytes30),
                                 }
                               };
-                              result22.push(e22);
+                              result31.push(e31);
                             }
-                            _rt::cabi_dealloc(base22, len22 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                            _rt::cabi_dealloc(base31, len31 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
 
                             super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes10),
-                              message: _rt::string_lift(bytes13),
-                              hints: result22,
+                              code: _rt::string_lift(bytes19),
+                              message: _rt::string_lift(bytes22),
+                              hints: result31,
                             }
                           };
                           Err(e)
                         }
                         _ => _rt::invalid_enum_discriminant(),
                       };
-                      result23
+                      result32
                     }
                   }
+
                 }
-                impl Tracker {
+
+              }
+              pub mod core {
+                /// Types shared by all plugin kinds. This is the most stable interface.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod vocabulary {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  /// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Label {
+                    /// For example `phase`.
+                    pub key: _rt::String,
+                    /// May be empty.
+                    pub value: _rt::String,
+                  }
+                  impl ::core::fmt::Debug for Label {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Label").field("key", &self.key).field("value", &self.value).finish()
+                    }
+                  }
+                  /// An error returned by the host or by a plugin.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Failure {
+                    /// A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
+                    /// fatal.
+                    pub code: _rt::String,
+                    /// A one-sentence message for the user.
+                    pub message: _rt::String,
+                    /// Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
+                    /// an `invalid-config` failure. The host adds the key's source location.
+                    pub hints: _rt::Vec::<Label>,
+                  }
+                  impl ::core::fmt::Debug for Failure {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Failure").field("code", &self.code).field("message", &self.message).field("hints", &self.hints).finish()
+                    }
+                  }
+                  impl ::core::fmt::Display for Failure {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      write!(f, "{:?}", self)
+                    }
+                  }
+                  impl ::core::error::Error for Failure {}
+                  /// Plugin metadata.
+                  #[derive(Clone, PartialEq)]
+                  pub struct PluginInfo {
+                    /// Lower-case words joined by `-` or `_`, for example `quorum_list`.
+                    pub name: _rt::String,
+                    /// Semantic version of the plugin, for example `1.2.0`.
+                    pub version: _rt::String,
+                    /// One sentence, shown by `plugin list`.
+                    pub summary: _rt::String,
+                    /// JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
+                    /// the configuration against the schema before any other call. Patterns must not use look-around or back-references.
+                    ///
+                    /// The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
+                    /// carry plugin metadata; the host ignores unknown ones.
+                    pub config_schema: _rt::String,
+                  }
+                  impl ::core::fmt::Debug for PluginInfo {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("PluginInfo").field("name", &self.name).field("version", &self.version).field("summary", &self.summary).field("config-schema", &self.config_schema).finish()
+                    }
+                  }
+
+                }
+
+                /// Diagnostic logging. Messages go to the host's log, are limited in size and number, and never appear in results.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod logging {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+                  /// Log levels, in order of increasing severity.
+                  #[repr(u8)]
+                  #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+                  pub enum Level {
+                    Trace,
+                    Debug,
+                    Info,
+                    Warn,
+                    Error,
+                  }
+                  impl ::core::fmt::Debug for Level {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      match self {
+                        Level::Trace => {
+                          f.debug_tuple("Level::Trace").finish()
+                        }
+                        Level::Debug => {
+                          f.debug_tuple("Level::Debug").finish()
+                        }
+                        Level::Info => {
+                          f.debug_tuple("Level::Info").finish()
+                        }
+                        Level::Warn => {
+                          f.debug_tuple("Level::Warn").finish()
+                        }
+                        Level::Error => {
+                          f.debug_tuple("Level::Error").finish()
+                        }
+                      }
+                    }
+                  }
+
+                  impl Level{
+                    #[doc(hidden)]
+                    pub unsafe fn _lift(val: u8) -> Level{
+                      if !cfg!(debug_assertions) {
+                        return unsafe { ::core::mem::transmute(val) };
+                      }
+
+                      match val {
+                        0 => Level::Trace,
+                        1 => Level::Debug,
+                        2 => Level::Info,
+                        3 => Level::Warn,
+                        4 => Level::Error,
+
+                        _ => panic!("invalid enum discriminant"),
+                      }
+                    }
+                  }
+
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Adds the latency between two milestones to the report as the distribution `name`, and returns its summary. Only objects
-                  /// that reached both milestones count. `from` and `to` are milestones; `from` may also be `sent` or `answered`. `clock` is
-                  /// `received` or `api`. A negative latency counts as 0, or as missing if `from` is `sent`.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let startup = tracker.report_latency("startup", &[], "sent", "ready", clock::RECEIVED)?;
-                  /// let is_fast = startup.p99_ns < 5_000_000_000;
-                  /// let verdict = Verdict::passed_if(is_fast, "99 % of the pods must be ready within 5 s");
-                  /// # Ok(()) }
-                  /// ```
+                  /// Returns true if messages at this level are logged. Check it before building an expensive message.
                   #[allow(async_fn_in_trait)]
-                  pub fn report_latency(&self,name: &str,labels: &[Label],from: &str,to: &str,clock: &str,) -> ::core::result::Result<Latency,Failure>{
+                  pub fn enabled(level: Level,) -> bool{
                     unsafe {
 
-                      #[repr(align(8))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 80]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 80]);
-                      let vec0 = name;
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
+                      unsafe extern "C" {
+                        #[link_name = "enabled"]
+                        fn wit_import0(_: i32, ) -> i32;
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import0(_: i32, ) -> i32 { unreachable!() }
+                      let ret = wit_import0(level.clone() as i32);
+                      _rt::bool_lift(ret as u8)
+                    }
+                  }
+                  #[allow(unused_unsafe, clippy::all)]
+                  /// Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
+                  #[allow(async_fn_in_trait)]
+                  pub fn emit(level: Level,message: &str,fields: &[Label],) -> (){
+                    unsafe {
+                      let vec0 = message;
                       let ptr0 = vec0.as_ptr().cast::<u8>();
                       let len0 = vec0.len();
-                      let vec4 = labels;
+                      let vec4 = fields;
                       let len4 = vec4.len();
                       let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
                       let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
@@ -8856,825 +10965,283 @@ pub mod kperf {
                           *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
                         }
                       }
-                      let vec5 = from;
-                      let ptr5 = vec5.as_ptr().cast::<u8>();
-                      let len5 = vec5.len();
-                      let vec6 = to;
-                      let ptr6 = vec6.as_ptr().cast::<u8>();
-                      let len6 = vec6.len();
-                      let vec7 = clock;
-                      let ptr7 = vec7.as_ptr().cast::<u8>();
-                      let len7 = vec7.len();
-                      let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
+
                       #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
+                      #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
                       unsafe extern "C" {
-                        #[link_name = "[method]tracker.report-latency"]
-                        fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                        #[link_name = "emit"]
+                        fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                      wit_import9((self).handle() as i32, ptr0.cast_mut(), len0, result4, len4, ptr5.cast_mut(), len5, ptr6.cast_mut(), len6, ptr7.cast_mut(), len7, ptr8);
-                      let l10 = i32::from(*ptr8.add(0).cast::<u8>());
-                      let result35 = match l10 {
-                        0 => {
-                          let e = {
-                            let l11 = *ptr8.add(8).cast::<i64>();
-                            let l12 = *ptr8.add(16).cast::<i64>();
-                            let l13 = *ptr8.add(24).cast::<i64>();
-                            let l14 = *ptr8.add(32).cast::<i64>();
-                            let l15 = *ptr8.add(40).cast::<i64>();
-                            let l16 = *ptr8.add(48).cast::<i64>();
-                            let l17 = *ptr8.add(56).cast::<i64>();
-                            let l18 = *ptr8.add(64).cast::<i64>();
-                            let l19 = *ptr8.add(72).cast::<f64>();
-
-                            Latency{
-                              count: l11 as u64,
-                              missing: l12 as u64,
-                              min_ns: l13 as u64,
-                              p50_ns: l14 as u64,
-                              p90_ns: l15 as u64,
-                              p95_ns: l16 as u64,
-                              p99_ns: l17 as u64,
-                              max_ns: l18 as u64,
-                              mean_ns: l19,
-                            }
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l20 = *ptr8.add(8).cast::<*mut u8>();
-                            let l21 = *ptr8.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len22 = l21;
-                            let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-                            let l23 = *ptr8.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l24 = *ptr8.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len25 = l24;
-                            let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
-                            let l26 = *ptr8.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l27 = *ptr8.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base34 = l26;
-                            let len34 = l27;
-                            let mut result34 = _rt::Vec::with_capacity(len34);
-                            for i in 0..len34 {
-                              let base = base34.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e34 = {
-                                let l28 = *base.add(0).cast::<*mut u8>();
-                                let l29 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len30 = l29;
-                                let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-                                let l31 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l32 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len33 = l32;
-                                let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes30),
-                                  value: _rt::string_lift(bytes33),
-                                }
-                              };
-                              result34.push(e34);
-                            }
-                            _rt::cabi_dealloc(base34, len34 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes22),
-                              message: _rt::string_lift(bytes25),
-                              hints: result34,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result35
+                      unsafe extern "C" fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) { unreachable!() }
+                      wit_import5(level.clone() as i32, ptr0.cast_mut(), len0, result4, len4);
                     }
                   }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Returns the samples that `report_latency` would report, so that the benchmark can complete or evaluate them. Objects that
-                  /// predate the tracker have none. Failure code: `invalid`. Since 0.1.8.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let mut samples = tracker.samples("sent", "running", clock::RECEIVED)?;
-                  /// // Each Deployment has 10 pods.
-                  /// samples.uncreated = (bulk.finish()?.succeeded * 10).saturating_sub(tracker.counts().seen);
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn samples(&self,from: &str,to: &str,clock: &str,) -> ::core::result::Result<LatencySamples,Failure>{
-                    unsafe {
 
-                      #[repr(align(8))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 48+4*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 48+4*::core::mem::size_of::<*const u8>()]);
-                      let vec0 = from;
-                      let ptr0 = vec0.as_ptr().cast::<u8>();
-                      let len0 = vec0.len();
-                      let vec1 = to;
-                      let ptr1 = vec1.as_ptr().cast::<u8>();
-                      let len1 = vec1.len();
-                      let vec2 = clock;
-                      let ptr2 = vec2.as_ptr().cast::<u8>();
-                      let len2 = vec2.len();
-                      let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.samples"]
-                        fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                      wit_import4((self).handle() as i32, ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3);
-                      let l5 = i32::from(*ptr3.add(0).cast::<u8>());
-                      let result41 = match l5 {
-                        0 => {
-                          let e = {
-                            let l6 = *ptr3.add(8).cast::<*mut u8>();
-                            let l7 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base17 = l6;
-                            let len17 = l7;
-                            let mut result17 = _rt::Vec::with_capacity(len17);
-                            for i in 0..len17 {
-                              let base = base17.add(i * 32);
-                              let e17 = {
-                                let l8 = i32::from(*base.add(0).cast::<u8>());
-                                let v16 = match l8 {
-                                  0 => {
-                                    let e16 = {
-                                      let l9 = *base.add(8).cast::<i64>();
-
-                                      l9 as u64
-                                    };
-                                    LatencySample::Exact(e16)
-                                  }
-                                  1 => {
-                                    let e16 = {
-                                      let l10 = *base.add(8).cast::<i64>();
-                                      let l11 = *base.add(16).cast::<i64>();
-                                      let l12 = *base.add(24).cast::<i64>();
-
-                                      BoundedLatency{
-                                        value_ns: l10 as u64,
-                                        lower_ns: l11 as u64,
-                                        upper_ns: l12 as u64,
-                                      }
-                                    };
-                                    LatencySample::Bounded(e16)
-                                  }
-                                  2 => {
-                                    let e16 = {
-                                      let l13 = i32::from(*base.add(8).cast::<u8>());
-
-                                      match l13 {
-                                        0 => None,
-                                        1 => {
-                                          let e = {
-                                            let l14 = *base.add(16).cast::<i64>();
-
-                                            l14 as u64
-                                          };
-                                          Some(e)
-                                        }
-                                        _ => _rt::invalid_enum_discriminant(),
-                                      }
-                                    };
-                                    LatencySample::Untimed(e16)
-                                  }
-                                  3 => {
-                                    let e16 = {
-                                      let l15 = *base.add(8).cast::<i64>();
-
-                                      l15 as u64
-                                    };
-                                    LatencySample::Pending(e16)
-                                  }
-                                  n => {
-                                    debug_assert_eq!(n, 4, "invalid enum discriminant");
-                                    LatencySample::Unfinished
-                                  }
-                                };
-
-                                v16
-                              };
-                              result17.push(e17);
-                            }
-                            _rt::cabi_dealloc(base17, len17 * 32, 8);
-                            let l18 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                            let l19 = *ptr3.add(16+2*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                            let l20 = i32::from(*ptr3.add(24+2*::core::mem::size_of::<*const u8>()).cast::<u8>());
-
-                            LatencySamples{
-                              objects: result17,
-                              uncreated: l18 as u64,
-                              failed: l19 as u64,
-                              creations: match l20 {
-                                0 => None,
-                                1 => {
-                                  let e = {
-                                    let l21 = *ptr3.add(32+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                    let l22 = *ptr3.add(32+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                    let len23 = l22;
-                                    let bytes23 = _rt::Vec::from_raw_parts(l21.cast(), len23, len23);
-                                    let l24 = *ptr3.add(32+4*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                                    let l25 = i32::from(*ptr3.add(40+4*::core::mem::size_of::<*const u8>()).cast::<u8>());
-
-                                    Creations{
-                                      plural: _rt::string_lift(bytes23),
-                                      since_ns: l24 as u64,
-                                      is_filtered: _rt::bool_lift(l25 as u8),
-                                    }
-                                  };
-                                  Some(e)
-                                }
-                                _ => _rt::invalid_enum_discriminant(),
-                              },
-                            }
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l26 = *ptr3.add(8).cast::<*mut u8>();
-                            let l27 = *ptr3.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len28 = l27;
-                            let bytes28 = _rt::Vec::from_raw_parts(l26.cast(), len28, len28);
-                            let l29 = *ptr3.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l30 = *ptr3.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len31 = l30;
-                            let bytes31 = _rt::Vec::from_raw_parts(l29.cast(), len31, len31);
-                            let l32 = *ptr3.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l33 = *ptr3.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base40 = l32;
-                            let len40 = l33;
-                            let mut result40 = _rt::Vec::with_capacity(len40);
-                            for i in 0..len40 {
-                              let base = base40.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e40 = {
-                                let l34 = *base.add(0).cast::<*mut u8>();
-                                let l35 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len36 = l35;
-                                let bytes36 = _rt::Vec::from_raw_parts(l34.cast(), len36, len36);
-                                let l37 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l38 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len39 = l38;
-                                let bytes39 = _rt::Vec::from_raw_parts(l37.cast(), len39, len39);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes36),
-                                  value: _rt::string_lift(bytes39),
-                                }
-                              };
-                              result40.push(e40);
-                            }
-                            _rt::cabi_dealloc(base40, len40 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes28),
-                              message: _rt::string_lift(bytes31),
-                              hints: result40,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result41
-                    }
-                  }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Returns the arrival of each object of `samples`, for `report_latencies_by_arrival`. Failure code: `invalid`. Since 0.1.8.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let arrivals_ns = tracker.arrivals("sent", "running", clock::RECEIVED)?;
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn arrivals(&self,from: &str,to: &str,clock: &str,) -> ::core::result::Result<_rt::Vec::<u64>,Failure>{
-                    unsafe {
-
-                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let vec0 = from;
-                      let ptr0 = vec0.as_ptr().cast::<u8>();
-                      let len0 = vec0.len();
-                      let vec1 = to;
-                      let ptr1 = vec1.as_ptr().cast::<u8>();
-                      let len1 = vec1.len();
-                      let vec2 = clock;
-                      let ptr2 = vec2.as_ptr().cast::<u8>();
-                      let len2 = vec2.len();
-                      let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.arrivals"]
-                        fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import4(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                      wit_import4((self).handle() as i32, ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, ptr3);
-                      let l5 = i32::from(*ptr3.add(0).cast::<u8>());
-                      let result24 = match l5 {
-                        0 => {
-                          let e = {
-                            let l6 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l7 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len8 = l7;
-
-                            <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8))
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l9 = *ptr3.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l10 = *ptr3.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len11 = l10;
-                            let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                            let l12 = *ptr3.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l13 = *ptr3.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len14 = l13;
-                            let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                            let l15 = *ptr3.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l16 = *ptr3.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base23 = l15;
-                            let len23 = l16;
-                            let mut result23 = _rt::Vec::with_capacity(len23);
-                            for i in 0..len23 {
-                              let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e23 = {
-                                let l17 = *base.add(0).cast::<*mut u8>();
-                                let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len19 = l18;
-                                let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                                let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len22 = l21;
-                                let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes19),
-                                  value: _rt::string_lift(bytes22),
-                                }
-                              };
-                              result23.push(e23);
-                            }
-                            _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes11),
-                              message: _rt::string_lift(bytes14),
-                              hints: result23,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result24
-                    }
-                  }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Removes and returns up to 1,000 events, oldest first, without waiting. The host records them only after the first call. From
-                  /// then on, the tracker forgets deleted objects and stores no captures, so that it can follow any number of objects; use only
-                  /// `events` and `counts`. Fails if the watch has ended, and with `too-large` if 1,000,000 events or 256 MiB are unread. Since 0.1.8.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let events = tracker.events()?;
-                  /// let running = events.iter().filter(|event| event.satisfied[1] && !event.deleted);
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn events(&self,) -> ::core::result::Result<_rt::Vec::<ObjectEvent>,Failure>{
-                    unsafe {
-
-                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.events"]
-                        fn wit_import1(_: i32, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, ptr0);
-                      let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-                      let result43 = match l2 {
-                        0 => {
-                          let e = {
-                            let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base27 = l3;
-                            let len27 = l4;
-                            let mut result27 = _rt::Vec::with_capacity(len27);
-                            for i in 0..len27 {
-                              let base = base27.add(i * (16+10*::core::mem::size_of::<*const u8>()));
-                              let e27 = {
-                                let l5 = *base.add(0).cast::<*mut u8>();
-                                let l6 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len7 = l6;
-                                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
-                                let l8 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l9 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len10 = l9;
-                                let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                                let l11 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l12 = *base.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len13 = l12;
-                                let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-                                let l14 = *base.add(6*::core::mem::size_of::<*const u8>()).cast::<i64>();
-                                let l15 = i32::from(*base.add(8+6*::core::mem::size_of::<*const u8>()).cast::<u8>());
-                                let l16 = i32::from(*base.add(9+6*::core::mem::size_of::<*const u8>()).cast::<u8>());
-                                let l17 = *base.add(8+7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l18 = *base.add(8+8*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let base20 = l17;
-                                let len20 = l18;
-                                let mut result20 = _rt::Vec::with_capacity(len20);
-                                for i in 0..len20 {
-                                  let base = base20.add(i * 1);
-                                  let e20 = {
-                                    let l19 = i32::from(*base.add(0).cast::<u8>());
-
-                                    _rt::bool_lift(l19 as u8)
-                                  };
-                                  result20.push(e20);
-                                }
-                                _rt::cabi_dealloc(base20, len20 * 1, 1);
-                                let l21 = *base.add(8+9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l22 = *base.add(8+10*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let base26 = l21;
-                                let len26 = l22;
-                                let mut result26 = _rt::Vec::with_capacity(len26);
-                                for i in 0..len26 {
-                                  let base = base26.add(i * (2*::core::mem::size_of::<*const u8>()));
-                                  let e26 = {
-                                    let l23 = *base.add(0).cast::<*mut u8>();
-                                    let l24 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                    let len25 = l24;
-                                    let bytes25 = _rt::Vec::from_raw_parts(l23.cast(), len25, len25);
-
-                                    _rt::string_lift(bytes25)
-                                  };
-                                  result26.push(e26);
-                                }
-                                _rt::cabi_dealloc(base26, len26 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                                ObjectEvent{
-                                  namespace: _rt::string_lift(bytes7),
-                                  name: _rt::string_lift(bytes10),
-                                  uid: _rt::string_lift(bytes13),
-                                  received_ns: l14 as u64,
-                                  exact: _rt::bool_lift(l15 as u8),
-                                  deleted: _rt::bool_lift(l16 as u8),
-                                  satisfied: result20,
-                                  captures: result26,
-                                }
-                              };
-                              result27.push(e27);
-                            }
-                            _rt::cabi_dealloc(base27, len27 * (16+10*::core::mem::size_of::<*const u8>()), 8);
-
-                            result27
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l28 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l29 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len30 = l29;
-                            let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-                            let l31 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l32 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len33 = l32;
-                            let bytes33 = _rt::Vec::from_raw_parts(l31.cast(), len33, len33);
-                            let l34 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l35 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base42 = l34;
-                            let len42 = l35;
-                            let mut result42 = _rt::Vec::with_capacity(len42);
-                            for i in 0..len42 {
-                              let base = base42.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e42 = {
-                                let l36 = *base.add(0).cast::<*mut u8>();
-                                let l37 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len38 = l37;
-                                let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
-                                let l39 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l40 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len41 = l40;
-                                let bytes41 = _rt::Vec::from_raw_parts(l39.cast(), len41, len41);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes38),
-                                  value: _rt::string_lift(bytes41),
-                                }
-                              };
-                              result42.push(e42);
-                            }
-                            _rt::cabi_dealloc(base42, len42 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes30),
-                              message: _rt::string_lift(bytes33),
-                              hints: result42,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result43
-                    }
-                  }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Adds every object and its timestamps to the report.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// tracker.wait("ready", 10, 60_000)?;
-                  /// tracker.report_objects();
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn report_objects(&self,) -> (){
-                    unsafe {
-
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.report-objects"]
-                        fn wit_import0(_: i32, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
-                      wit_import0((self).handle() as i32);
-                    }
-                  }
-                }
-                impl Tracker {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Stops the watch. The recorded data remains readable.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// tracker.stop();
-                  /// run::report_metric("watch_events", tracker.counts().events as f64, "objects", &[]);
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn stop(&self,) -> (){
-                    unsafe {
-
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]tracker.stop"]
-                        fn wit_import0(_: i32, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import0(_: i32, ) { unreachable!() }
-                      wit_import0((self).handle() as i32);
-                    }
-                  }
                 }
 
               }
-
-              /// Runs load phases on the load engine, in the foreground or background. Each request is checked against the grants, like a
-              /// `cluster` call. A denied request ends the phase as `failed` and names the missing grant. Objects written by a load do not get
-              /// the run label, so POST, PUT and PATCH are limited to the run's own namespaces regardless of grants.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod load {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-                /// Summary of a phase. The report has the full results.
-                #[derive(Clone, PartialEq)]
-                pub struct Outcome {
-                  /// Requests that were sent.
-                  pub sent: u64,
-                  /// Requests that succeeded.
-                  pub succeeded: u64,
-                  /// Requests that failed.
-                  pub failed: u64,
-                  /// How long the load ran.
-                  pub length_ns: u64,
-                  /// Requests per second over that time.
-                  pub achieved_rate: f64,
-                  /// Median response time, measured from each request's scheduled send time.
-                  pub response_p50_ns: u64,
-                  /// 99th percentile of the response time.
-                  pub response_p99_ns: u64,
-                  /// `completed`, `interrupted` or `failed`.
-                  pub ended: _rt::String,
-                  /// The reason for a failure; otherwise empty.
-                  pub reason: _rt::String,
-                }
-                impl ::core::fmt::Debug for Outcome {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Outcome").field("sent", &self.sent).field("succeeded", &self.succeeded).field("failed", &self.failed).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("response-p50-ns", &self.response_p50_ns).field("response-p99-ns", &self.response_p99_ns).field("ended", &self.ended).field("reason", &self.reason).finish()
-                  }
-                }
-                /// A load that runs in the background.
-
-                #[derive(Debug)]
-                #[repr(transparent)]
-                pub struct Phase{
-                  handle: _rt::Resource<Phase>,
-                }
-
-                impl Phase{
+              pub mod report {
+                /// Output destinations. The user declares them, and the plugin refers to them only by name.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod sink {
+                  #[used]
                   #[doc(hidden)]
-                  pub unsafe fn from_handle(handle: u32) -> Self {
-                    Self {
-                      handle: unsafe { _rt::Resource::from_handle(handle) },
-                    }
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+                  /// A file or standard output. A file appears atomically under its name when `finish` is called.
+
+                  #[derive(Debug)]
+                  #[repr(transparent)]
+                  pub struct Output{
+                    handle: _rt::Resource<Output>,
                   }
 
-                  #[doc(hidden)]
-                  pub fn take_handle(&self) -> u32 {
-                    _rt::Resource::take_handle(&self.handle)
-                  }
-
-                  #[doc(hidden)]
-                  pub fn handle(&self) -> u32 {
-                    _rt::Resource::handle(&self.handle)
-                  }
-                }
-                
-
-                unsafe impl _rt::WasmResource for Phase{
-                  #[inline]
-                  unsafe fn drop(_handle: u32) {
-                    
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
-                    unsafe extern "C" {
-                      #[link_name = "[resource-drop]phase"]
-                      fn drop(_: i32, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
-                    
-                    unsafe { drop(_handle as i32); }
-                  }
-                }
-                
-                #[allow(unused_unsafe, clippy::all)]
-                /// Validates a load as `phase.start` would, without sending a request. Call it before the benchmark changes the cluster,
-                /// and in a dry run, so that an invalid profile is rejected early. Failure codes: `invalid`, `denied`.
-                ///
-                /// ```no_run
-                /// # use kperf_sdk::benchmark::prelude::*;
-                /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                /// let profile = json!({ "version": 1, "specs": [{
-                ///     "rate": 100, "duration": 5,
-                ///     "requests": [{ "shares": 1, "staleList": { "version": "v1", "resource": "pods" } }],
-                /// }] });
-                /// load::validate("lists", &profile.to_string(), 1)
-                ///     .map_err(|failure| Failure::invalid_config("lists", failure.message))?;
-                /// # Ok(()) }
-                /// ```
-                #[allow(async_fn_in_trait)]
-                pub fn validate(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<(),Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = name;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let vec1 = profile;
-                    let ptr1 = vec1.as_ptr().cast::<u8>();
-                    let len1 = vec1.len();
-                    let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
-                    unsafe extern "C" {
-                      #[link_name = "validate"]
-                      fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
-                    wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
-                    let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-                    let result20 = match l4 {
-                      0 => {
-                        let e = ();
-                        Ok(e)
+                  impl Output{
+                    #[doc(hidden)]
+                    pub unsafe fn from_handle(handle: u32) -> Self {
+                      Self {
+                        handle: unsafe { _rt::Resource::from_handle(handle) },
                       }
-                      1 => {
-                        let e = {
-                          let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len7 = l6;
-                          let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
-                          let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len10 = l9;
-                          let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                          let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base19 = l11;
-                          let len19 = l12;
-                          let mut result19 = _rt::Vec::with_capacity(len19);
-                          for i in 0..len19 {
-                            let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e19 = {
-                              let l13 = *base.add(0).cast::<*mut u8>();
-                              let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len15 = l14;
-                              let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
-                              let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len18 = l17;
-                              let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+                    }
 
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes15),
-                                value: _rt::string_lift(bytes18),
+                    #[doc(hidden)]
+                    pub fn take_handle(&self) -> u32 {
+                      _rt::Resource::take_handle(&self.handle)
+                    }
+
+                    #[doc(hidden)]
+                    pub fn handle(&self) -> u32 {
+                      _rt::Resource::handle(&self.handle)
+                    }
+                  }
+                  
+
+                  unsafe impl _rt::WasmResource for Output{
+                    #[inline]
+                    unsafe fn drop(_handle: u32) {
+                      
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+                      unsafe extern "C" {
+                        #[link_name = "[resource-drop]output"]
+                        fn drop(_: i32, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
+                      
+                      unsafe { drop(_handle as i32); }
+                    }
+                  }
+                  
+                  /// An HTTP request relative to a destination's URL.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Delivery {
+                    /// `GET`, `PUT`, `POST` or `DELETE`.
+                    pub method: _rt::String,
+                    /// Percent-encoded path to append to the destination's URL. It must not escape that URL.
+                    pub path: _rt::String,
+                    /// For example `content-type`.
+                    pub headers: _rt::Vec::<Label>,
+                    /// Empty = none.
+                    pub body: _rt::Vec::<u8>,
+                    /// True if the host may retry the request after a transient failure (connection error, 429, 502, 503, 504).
+                    pub retry: bool,
+                  }
+                  impl ::core::fmt::Debug for Delivery {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Delivery").field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("retry", &self.retry).finish()
+                    }
+                  }
+                  /// A destination's HTTP response.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Receipt {
+                    /// HTTP status.
+                    pub status: u32,
+                    /// Response headers, with lower-case names. Values that are not text are omitted.
+                    pub headers: _rt::Vec::<Label>,
+                    /// At most 64 KiB.
+                    pub body: _rt::Vec::<u8>,
+                  }
+                  impl ::core::fmt::Debug for Receipt {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Receipt").field("status", &self.status).field("headers", &self.headers).field("body", &self.body).finish()
+                    }
+                  }
+                  impl Output {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Writes a chunk of at most 1 MiB.
+                    #[allow(async_fn_in_trait)]
+                    pub fn write(&self,chunk: &[u8],) -> ::core::result::Result<(),Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let vec0 = chunk;
+                        let ptr0 = vec0.as_ptr().cast::<u8>();
+                        let len0 = vec0.len();
+                        let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]output.write"]
+                          fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                        wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, ptr1);
+                        let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                        let result19 = match l3 {
+                          0 => {
+                            let e = ();
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len6 = l5;
+                              let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                              let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len9 = l8;
+                              let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                              let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base18 = l10;
+                              let len18 = l11;
+                              let mut result18 = _rt::Vec::with_capacity(len18);
+                              for i in 0..len18 {
+                                let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e18 = {
+                                  let l12 = *base.add(0).cast::<*mut u8>();
+                                  let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len14 = l13;
+                                  let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                                  let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len17 = l16;
+                                  let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes14),
+                                    value: _rt::string_lift(bytes17),
+                                  }
+                                };
+                                result18.push(e18);
+                              }
+                              _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes6),
+                                message: _rt::string_lift(bytes9),
+                                hints: result18,
                               }
                             };
-                            result19.push(e19);
+                            Err(e)
                           }
-                          _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes7),
-                            message: _rt::string_lift(bytes10),
-                            hints: result19,
-                          }
+                          _ => _rt::invalid_enum_discriminant(),
                         };
-                        Err(e)
+                        result19
                       }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result20
+                    }
                   }
-                }
-                impl Phase {
+                  impl Output {
+                    #[allow(unused_unsafe, clippy::all)]
+                    /// Commits the output. Output that is not committed is discarded.
+                    #[allow(async_fn_in_trait)]
+                    pub fn finish(&self,) -> ::core::result::Result<(),Failure>{
+                      unsafe {
+
+                        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                        struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                        let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                        let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                        #[cfg(target_arch = "wasm32")]
+                        #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+                        unsafe extern "C" {
+                          #[link_name = "[method]output.finish"]
+                          fn wit_import1(_: i32, _: *mut u8, );
+                        }
+
+                        #[cfg(not(target_arch = "wasm32"))]
+                        unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
+                        wit_import1((self).handle() as i32, ptr0);
+                        let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+                        let result18 = match l2 {
+                          0 => {
+                            let e = ();
+                            Ok(e)
+                          }
+                          1 => {
+                            let e = {
+                              let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len5 = l4;
+                              let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+                              let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let len8 = l7;
+                              let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                              let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                              let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                              let base17 = l9;
+                              let len17 = l10;
+                              let mut result17 = _rt::Vec::with_capacity(len17);
+                              for i in 0..len17 {
+                                let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
+                                let e17 = {
+                                  let l11 = *base.add(0).cast::<*mut u8>();
+                                  let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len13 = l12;
+                                  let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
+                                  let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                  let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                  let len16 = l15;
+                                  let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+
+                                  super::super::super::kperf::core::vocabulary::Label{
+                                    key: _rt::string_lift(bytes13),
+                                    value: _rt::string_lift(bytes16),
+                                  }
+                                };
+                                result17.push(e17);
+                              }
+                              _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                              super::super::super::kperf::core::vocabulary::Failure{
+                                code: _rt::string_lift(bytes5),
+                                message: _rt::string_lift(bytes8),
+                                hints: result17,
+                              }
+                            };
+                            Err(e)
+                          }
+                          _ => _rt::invalid_enum_discriminant(),
+                        };
+                        result18
+                      }
+                    }
+                  }
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Starts a load, and returns once it is connected and sending. `profile` is a load profile as JSON. Multiple specs run
-                  /// sequentially and use the first spec's connections. Its plugins are built-in names or files in the `--files` directory.
+                  /// Opens a file, standard output or directory destination. For a directory, `file` is the name of the file to write, without
+                  /// path separators; otherwise it is empty. A third-party exporter must use a data file extension (`json`, `csv`, `txt`, …), and
+                  /// the host inserts the run ID before the extension: `a.json` becomes `a-RUN.json`.
                   ///
-                  /// Each of the `runners` executes the whole profile; 0 is treated as 1. The user chooses where they run: in this process, as
-                  /// a single load with rate, total, connections and clients multiplied by `runners`, or as a runner group in the cluster.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let profile = json!({ "version": 1, "specs": [{
-                  ///     "rate": 100, "duration": 5, "conns": 2, "client": 8,
-                  ///     "requests": [{
-                  ///         "shares": 1,
-                  ///         "staleList": { "version": "v1", "resource": "pods", "namespace": namespace },
-                  ///     }],
-                  /// }] });
-                  /// let phase = load::Phase::start("lists", &profile.to_string(), 1)?;
-                  /// # Ok(()) }
-                  /// ```
+                  /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `too-many-outputs`, `io`. Writes fail with `too-large`, `closed` or
+                  /// `io`.
                   #[allow(async_fn_in_trait)]
-                  pub fn start(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<Phase,Failure>{
+                  pub fn open(name: &str,file: &str,) -> ::core::result::Result<Output,Failure>{
                     unsafe {
 
                       #[cfg_attr(target_pointer_width="64", repr(align(8)))]
@@ -9684,27 +11251,27 @@ pub mod kperf {
                       let vec0 = name;
                       let ptr0 = vec0.as_ptr().cast::<u8>();
                       let len0 = vec0.len();
-                      let vec1 = profile;
+                      let vec1 = file;
                       let ptr1 = vec1.as_ptr().cast::<u8>();
                       let len1 = vec1.len();
                       let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
                       #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
+                      #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
                       unsafe extern "C" {
-                        #[link_name = "[static]phase.start"]
-                        fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
+                        #[link_name = "open"]
+                        fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
-                      wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
+                      unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                      wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
                       let l4 = i32::from(*ptr2.add(0).cast::<u8>());
                       let result21 = match l4 {
                         0 => {
                           let e = {
                             let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
 
-                            Phase::from_handle(l5 as u32)
+                            Output::from_handle(l5 as u32)
                           };
                           Ok(e)
                         }
@@ -9757,2466 +11324,1292 @@ pub mod kperf {
                       result21
                     }
                   }
-                }
-                impl Phase {
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Waits up to the timeout for the load to end, and returns whether it has. Use it instead of a sleep in loops that should
-                  /// last as long as the load. Failure code: `interrupted`.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// while !phase.ended_within(1_000)? {
-                  ///     run::progress("pods during the load", tracker.counts().present, 0);
-                  /// }
-                  /// # Ok(()) }
-                  /// ```
+                  /// Sends a request to a URL destination. The host handles timeouts, TLS and retries. Any HTTP status is returned as a receipt.
+                  /// Failure codes: `no-such-sink`, `wrong-kind`, `denied`, `too-large`, `unreachable`.
                   #[allow(async_fn_in_trait)]
-                  pub fn ended_within(&self,timeout_ms: u64,) -> ::core::result::Result<bool,Failure>{
+                  pub fn send(name: &str,request: &Delivery,) -> ::core::result::Result<Receipt,Failure>{
                     unsafe {
 
                       #[cfg_attr(target_pointer_width="64", repr(align(8)))]
                       #[cfg_attr(target_pointer_width="32", repr(align(4)))]
                       struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
                       let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]phase.ended-within"]
-                        fn wit_import1(_: i32, _: i64, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, _rt::as_i64(&timeout_ms), ptr0);
-                      let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-                      let result19 = match l2 {
-                        0 => {
-                          let e = {
-                            let l3 = i32::from(*ptr0.add(::core::mem::size_of::<*const u8>()).cast::<u8>());
-
-                            _rt::bool_lift(l3 as u8)
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l4 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l5 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len6 = l5;
-                            let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                            let l7 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l8 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len9 = l8;
-                            let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                            let l10 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l11 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base18 = l10;
-                            let len18 = l11;
-                            let mut result18 = _rt::Vec::with_capacity(len18);
-                            for i in 0..len18 {
-                              let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e18 = {
-                                let l12 = *base.add(0).cast::<*mut u8>();
-                                let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len14 = l13;
-                                let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                                let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len17 = l16;
-                                let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes14),
-                                  value: _rt::string_lift(bytes17),
-                                }
-                              };
-                              result18.push(e18);
-                            }
-                            _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes6),
-                              message: _rt::string_lift(bytes9),
-                              hints: result18,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result19
-                    }
-                  }
-                }
-                impl Phase {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Waits for the load to end. With multiple specs, the outcome covers all of them.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// let outcome = phase.wait()?;
-                  /// if outcome.ended == "failed" {
-                  ///     return Err(Failure::new("load", outcome.reason));
-                  /// }
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn wait(&self,) -> ::core::result::Result<Outcome,Failure>{
-                    unsafe {
-
-                      #[repr(align(8))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]phase.wait"]
-                        fn wit_import1(_: i32, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, ptr0);
-                      let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-                      let result31 = match l2 {
-                        0 => {
-                          let e = {
-                            let l3 = *ptr0.add(8).cast::<i64>();
-                            let l4 = *ptr0.add(16).cast::<i64>();
-                            let l5 = *ptr0.add(24).cast::<i64>();
-                            let l6 = *ptr0.add(32).cast::<i64>();
-                            let l7 = *ptr0.add(40).cast::<f64>();
-                            let l8 = *ptr0.add(48).cast::<i64>();
-                            let l9 = *ptr0.add(56).cast::<i64>();
-                            let l10 = *ptr0.add(64).cast::<*mut u8>();
-                            let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len12 = l11;
-                            let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                            let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len15 = l14;
-                            let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
-
-                            Outcome{
-                              sent: l3 as u64,
-                              succeeded: l4 as u64,
-                              failed: l5 as u64,
-                              length_ns: l6 as u64,
-                              achieved_rate: l7,
-                              response_p50_ns: l8 as u64,
-                              response_p99_ns: l9 as u64,
-                              ended: _rt::string_lift(bytes12),
-                              reason: _rt::string_lift(bytes15),
-                            }
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l16 = *ptr0.add(8).cast::<*mut u8>();
-                            let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len18 = l17;
-                            let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-                            let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len21 = l20;
-                            let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
-                            let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base30 = l22;
-                            let len30 = l23;
-                            let mut result30 = _rt::Vec::with_capacity(len30);
-                            for i in 0..len30 {
-                              let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e30 = {
-                                let l24 = *base.add(0).cast::<*mut u8>();
-                                let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len26 = l25;
-                                let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
-                                let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len29 = l28;
-                                let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes26),
-                                  value: _rt::string_lift(bytes29),
-                                }
-                              };
-                              result30.push(e30);
-                            }
-                            _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes18),
-                              message: _rt::string_lift(bytes21),
-                              hints: result30,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result31
-                    }
-                  }
-                }
-                impl Phase {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Stops the load early and waits for its outcome.
-                  ///
-                  /// ```no_run
-                  /// # use kperf_sdk::benchmark::prelude::*;
-                  /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                  /// // The load lasts as long as the pods take to start.
-                  /// tracker.wait("ready", 10, 60_000)?;
-                  /// let outcome = phase.stop()?;
-                  /// # Ok(()) }
-                  /// ```
-                  #[allow(async_fn_in_trait)]
-                  pub fn stop(&self,) -> ::core::result::Result<Outcome,Failure>{
-                    unsafe {
-
-                      #[repr(align(8))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 64+4*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
-                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                      #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:benchmark/load@0.1.8")]
-                      unsafe extern "C" {
-                        #[link_name = "[method]phase.stop"]
-                        fn wit_import1(_: i32, _: *mut u8, );
-                      }
-
-                      #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, ptr0);
-                      let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-                      let result31 = match l2 {
-                        0 => {
-                          let e = {
-                            let l3 = *ptr0.add(8).cast::<i64>();
-                            let l4 = *ptr0.add(16).cast::<i64>();
-                            let l5 = *ptr0.add(24).cast::<i64>();
-                            let l6 = *ptr0.add(32).cast::<i64>();
-                            let l7 = *ptr0.add(40).cast::<f64>();
-                            let l8 = *ptr0.add(48).cast::<i64>();
-                            let l9 = *ptr0.add(56).cast::<i64>();
-                            let l10 = *ptr0.add(64).cast::<*mut u8>();
-                            let l11 = *ptr0.add(64+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len12 = l11;
-                            let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                            let l13 = *ptr0.add(64+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l14 = *ptr0.add(64+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len15 = l14;
-                            let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
-
-                            Outcome{
-                              sent: l3 as u64,
-                              succeeded: l4 as u64,
-                              failed: l5 as u64,
-                              length_ns: l6 as u64,
-                              achieved_rate: l7,
-                              response_p50_ns: l8 as u64,
-                              response_p99_ns: l9 as u64,
-                              ended: _rt::string_lift(bytes12),
-                              reason: _rt::string_lift(bytes15),
-                            }
-                          };
-                          Ok(e)
-                        }
-                        1 => {
-                          let e = {
-                            let l16 = *ptr0.add(8).cast::<*mut u8>();
-                            let l17 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len18 = l17;
-                            let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
-                            let l19 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l20 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len21 = l20;
-                            let bytes21 = _rt::Vec::from_raw_parts(l19.cast(), len21, len21);
-                            let l22 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l23 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base30 = l22;
-                            let len30 = l23;
-                            let mut result30 = _rt::Vec::with_capacity(len30);
-                            for i in 0..len30 {
-                              let base = base30.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e30 = {
-                                let l24 = *base.add(0).cast::<*mut u8>();
-                                let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len26 = l25;
-                                let bytes26 = _rt::Vec::from_raw_parts(l24.cast(), len26, len26);
-                                let l27 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l28 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len29 = l28;
-                                let bytes29 = _rt::Vec::from_raw_parts(l27.cast(), len29, len29);
-
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes26),
-                                  value: _rt::string_lift(bytes29),
-                                }
-                              };
-                              result30.push(e30);
-                            }
-                            _rt::cabi_dealloc(base30, len30 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes18),
-                              message: _rt::string_lift(bytes21),
-                              hints: result30,
-                            }
-                          };
-                          Err(e)
-                        }
-                        _ => _rt::invalid_enum_discriminant(),
-                      };
-                      result31
-                    }
-                  }
-                }
-
-              }
-
-              /// Virtual nodes, which accept pods and report them as running without running any containers. kwok simulates the nodes from its
-              /// own pods in the cluster; the user chooses where those pods run. This interface requires only the grant `create:nodes`: kwok's
-              /// objects are outside the run's namespaces, and only the host manages them.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod nodes {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-                /// A pool of identical nodes. Nodes are named `<name>-<number>`, starting at 0, and have the labels `type=kperf-virtualnodes`
-                /// and `alpha.kperf.io/nodepool=<name>`. Pods must tolerate the taint `kperf.io/nodepool` (`NoSchedule`).
-                #[derive(Clone, PartialEq)]
-                pub struct Pool {
-                  /// Name of the pool, and prefix of its node names.
-                  pub name: _rt::String,
-                  /// Number of nodes.
-                  pub nodes: u32,
-                  /// CPU cores per node.
-                  pub cpu: u32,
-                  /// Memory per node.
-                  pub memory_gib: u32,
-                  /// Maximum number of pods per node.
-                  pub max_pods: u32,
-                  /// Additional node labels.
-                  pub labels: _rt::Vec::<Label>,
-                }
-                impl ::core::fmt::Debug for Pool {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Pool").field("name", &self.name).field("nodes", &self.nodes).field("cpu", &self.cpu).field("memory-gib", &self.memory_gib).field("max-pods", &self.max_pods).field("labels", &self.labels).finish()
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Adds a pool and waits until its nodes are ready. The host deletes the pool at the end of the run, after the run's objects.
-                /// Failure codes: those of `cluster`; `already-exists` means that a pool with this name exists.
-                ///
-                /// ```no_run
-                /// # use kperf_sdk::benchmark::prelude::*;
-                /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                /// nodes::add_pool(&nodes::Pool {
-                ///     name: context.name("small"),
-                ///     nodes: 10,
-                ///     cpu: 8,
-                ///     memory_gib: 32,
-                ///     max_pods: 110,
-                ///     labels: vec![("size", "small").into()],
-                /// })?;
-                /// # Ok(()) }
-                /// ```
-                #[allow(async_fn_in_trait)]
-                pub fn add_pool(pool: &Pool,) -> ::core::result::Result<(),Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let Pool{ name:name0, nodes:nodes0, cpu:cpu0, memory_gib:memory_gib0, max_pods:max_pods0, labels:labels0, } = pool;
-                    let vec1 = name0;
-                    let ptr1 = vec1.as_ptr().cast::<u8>();
-                    let len1 = vec1.len();
-                    let vec5 = labels0;
-                    let len5 = vec5.len();
-                    let layout5 = _rt::alloc::Layout::from_size_align(vec5.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                    let (result5, _cleanup5) = wit_bindgen::rt::Cleanup::new(layout5);for (i, e) in vec5.into_iter().enumerate() {
-                      let base = result5.add(i * (4*::core::mem::size_of::<*const u8>()));
-                      {
-                        let super::super::super::kperf::core::vocabulary::Label{ key:key2, value:value2, } = e;
-                        let vec3 = key2;
-                        let ptr3 = vec3.as_ptr().cast::<u8>();
-                        let len3 = vec3.len();
-                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-                        *base.add(0).cast::<*mut u8>() = ptr3.cast_mut();
-                        let vec4 = value2;
-                        let ptr4 = vec4.as_ptr().cast::<u8>();
-                        let len4 = vec4.len();
-                        *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
-                        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
-                      }
-                    }
-                    let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.8")]
-                    unsafe extern "C" {
-                      #[link_name = "add-pool"]
-                      fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                    wit_import7(ptr1.cast_mut(), len1, _rt::as_i32(nodes0), _rt::as_i32(cpu0), _rt::as_i32(memory_gib0), _rt::as_i32(max_pods0), result5, len5, ptr6);
-                    let l8 = i32::from(*ptr6.add(0).cast::<u8>());
-                    let result24 = match l8 {
-                      0 => {
-                        let e = ();
-                        Ok(e)
-                      }
-                      1 => {
-                        let e = {
-                          let l9 = *ptr6.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l10 = *ptr6.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len11 = l10;
-                          let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                          let l12 = *ptr6.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l13 = *ptr6.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len14 = l13;
-                          let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                          let l15 = *ptr6.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l16 = *ptr6.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base23 = l15;
-                          let len23 = l16;
-                          let mut result23 = _rt::Vec::with_capacity(len23);
-                          for i in 0..len23 {
-                            let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e23 = {
-                              let l17 = *base.add(0).cast::<*mut u8>();
-                              let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len19 = l18;
-                              let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                              let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len22 = l21;
-                              let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes19),
-                                value: _rt::string_lift(bytes22),
-                              }
-                            };
-                            result23.push(e23);
-                          }
-                          _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes11),
-                            message: _rt::string_lift(bytes14),
-                            hints: result23,
-                          }
-                        };
-                        Err(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result24
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Deletes a pool that the run added.
-                ///
-                /// ```no_run
-                /// # use kperf_sdk::benchmark::prelude::*;
-                /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                /// nodes::delete_pool(&context.name("small"))?;
-                /// # Ok(()) }
-                /// ```
-                #[allow(async_fn_in_trait)]
-                pub fn delete_pool(name: &str,) -> ::core::result::Result<(),Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = name;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.8")]
-                    unsafe extern "C" {
-                      #[link_name = "delete-pool"]
-                      fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                    wit_import2(ptr0.cast_mut(), len0, ptr1);
-                    let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-                    let result19 = match l3 {
-                      0 => {
-                        let e = ();
-                        Ok(e)
-                      }
-                      1 => {
-                        let e = {
-                          let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len6 = l5;
-                          let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                          let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len9 = l8;
-                          let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                          let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base18 = l10;
-                          let len18 = l11;
-                          let mut result18 = _rt::Vec::with_capacity(len18);
-                          for i in 0..len18 {
-                            let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e18 = {
-                              let l12 = *base.add(0).cast::<*mut u8>();
-                              let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len14 = l13;
-                              let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                              let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len17 = l16;
-                              let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes14),
-                                value: _rt::string_lift(bytes17),
-                              }
-                            };
-                            result18.push(e18);
-                          }
-                          _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes6),
-                            message: _rt::string_lift(bytes9),
-                            hints: result18,
-                          }
-                        };
-                        Err(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result19
-                  }
-                }
-
-              }
-
-              /// Queries the Prometheus server given with `--prometheus`. Requires no grant.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod prometheus {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-                /// The value of one series.
-                #[derive(Clone, PartialEq)]
-                pub struct Sample {
-                  /// Labels of the series.
-                  pub labels: _rt::Vec::<Label>,
-                  /// Never NaN: such samples are omitted.
-                  pub value: f64,
-                }
-                impl ::core::fmt::Debug for Sample {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Sample").field("labels", &self.labels).field("value", &self.value).finish()
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Runs an instant query. Failure codes: `not-found` (no Prometheus is configured), `invalid` (Prometheus rejected the
-                /// expression), `unreachable`, `too-large` (more than 100,000 samples), `interrupted`.
-                ///
-                /// ```no_run
-                /// # use kperf_sdk::benchmark::prelude::*;
-                /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-                /// for sample in prometheus::query("sum by (job) (process_resident_memory_bytes)")? {
-                ///     run::report_metric("memory", sample.value, "bytes", &sample.labels);
-                /// }
-                /// # Ok(()) }
-                /// ```
-                #[allow(async_fn_in_trait)]
-                pub fn query(expression: &str,) -> ::core::result::Result<_rt::Vec::<Sample>,Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = expression;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.8")]
-                    unsafe extern "C" {
-                      #[link_name = "query"]
-                      fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                    wit_import2(ptr0.cast_mut(), len0, ptr1);
-                    let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-                    let result32 = match l3 {
-                      0 => {
-                        let e = {
-                          let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base16 = l4;
-                          let len16 = l5;
-                          let mut result16 = _rt::Vec::with_capacity(len16);
-                          for i in 0..len16 {
-                            let base = base16.add(i * (8+2*::core::mem::size_of::<*const u8>()));
-                            let e16 = {
-                              let l6 = *base.add(0).cast::<*mut u8>();
-                              let l7 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let base14 = l6;
-                              let len14 = l7;
-                              let mut result14 = _rt::Vec::with_capacity(len14);
-                              for i in 0..len14 {
-                                let base = base14.add(i * (4*::core::mem::size_of::<*const u8>()));
-                                let e14 = {
-                                  let l8 = *base.add(0).cast::<*mut u8>();
-                                  let l9 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                  let len10 = l9;
-                                  let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-                                  let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                  let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                  let len13 = l12;
-                                  let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-
-                                  super::super::super::kperf::core::vocabulary::Label{
-                                    key: _rt::string_lift(bytes10),
-                                    value: _rt::string_lift(bytes13),
-                                  }
-                                };
-                                result14.push(e14);
-                              }
-                              _rt::cabi_dealloc(base14, len14 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                              let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<f64>();
-
-                              Sample{
-                                labels: result14,
-                                value: l15,
-                              }
-                            };
-                            result16.push(e16);
-                          }
-                          _rt::cabi_dealloc(base16, len16 * (8+2*::core::mem::size_of::<*const u8>()), 8);
-
-                          result16
-                        };
-                        Ok(e)
-                      }
-                      1 => {
-                        let e = {
-                          let l17 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l18 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len19 = l18;
-                          let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                          let l20 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l21 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len22 = l21;
-                          let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-                          let l23 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l24 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base31 = l23;
-                          let len31 = l24;
-                          let mut result31 = _rt::Vec::with_capacity(len31);
-                          for i in 0..len31 {
-                            let base = base31.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e31 = {
-                              let l25 = *base.add(0).cast::<*mut u8>();
-                              let l26 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len27 = l26;
-                              let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
-                              let l28 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l29 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len30 = l29;
-                              let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes27),
-                                value: _rt::string_lift(bytes30),
-                              }
-                            };
-                            result31.push(e31);
-                          }
-                          _rt::cabi_dealloc(base31, len31 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes19),
-                            message: _rt::string_lift(bytes22),
-                            hints: result31,
-                          }
-                        };
-                        Err(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result32
-                  }
-                }
-
-              }
-
-            }
-            pub mod core {
-              /// Types shared by all plugin kinds. This is the most stable interface.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod vocabulary {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                /// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
-                #[derive(Clone, PartialEq)]
-                pub struct Label {
-                  /// For example `phase`.
-                  pub key: _rt::String,
-                  /// May be empty.
-                  pub value: _rt::String,
-                }
-                impl ::core::fmt::Debug for Label {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Label").field("key", &self.key).field("value", &self.value).finish()
-                  }
-                }
-                /// An error returned by the host or by a plugin.
-                #[derive(Clone, PartialEq)]
-                pub struct Failure {
-                  /// A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
-                  /// fatal.
-                  pub code: _rt::String,
-                  /// A one-sentence message for the user.
-                  pub message: _rt::String,
-                  /// Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
-                  /// an `invalid-config` failure. The host adds the key's source location.
-                  pub hints: _rt::Vec::<Label>,
-                }
-                impl ::core::fmt::Debug for Failure {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Failure").field("code", &self.code).field("message", &self.message).field("hints", &self.hints).finish()
-                  }
-                }
-                impl ::core::fmt::Display for Failure {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    write!(f, "{:?}", self)
-                  }
-                }
-                impl ::core::error::Error for Failure {}
-                /// Plugin metadata.
-                #[derive(Clone, PartialEq)]
-                pub struct PluginInfo {
-                  /// Lower-case words joined by `-` or `_`, for example `quorum_list`.
-                  pub name: _rt::String,
-                  /// Semantic version of the plugin, for example `1.2.0`.
-                  pub version: _rt::String,
-                  /// One sentence, shown by `plugin list`.
-                  pub summary: _rt::String,
-                  /// JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
-                  /// the configuration against the schema before any other call. Patterns must not use look-around or back-references.
-                  ///
-                  /// The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
-                  /// carry plugin metadata; the host ignores unknown ones.
-                  pub config_schema: _rt::String,
-                }
-                impl ::core::fmt::Debug for PluginInfo {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("PluginInfo").field("name", &self.name).field("version", &self.version).field("summary", &self.summary).field("config-schema", &self.config_schema).finish()
-                  }
-                }
-
-              }
-
-              /// Diagnostic logging. Messages go to the host's log, are limited in size and number, and never appear in results.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod logging {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-                /// Log levels, in order of increasing severity.
-                #[repr(u8)]
-                #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-                pub enum Level {
-                  Trace,
-                  Debug,
-                  Info,
-                  Warn,
-                  Error,
-                }
-                impl ::core::fmt::Debug for Level {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    match self {
-                      Level::Trace => {
-                        f.debug_tuple("Level::Trace").finish()
-                      }
-                      Level::Debug => {
-                        f.debug_tuple("Level::Debug").finish()
-                      }
-                      Level::Info => {
-                        f.debug_tuple("Level::Info").finish()
-                      }
-                      Level::Warn => {
-                        f.debug_tuple("Level::Warn").finish()
-                      }
-                      Level::Error => {
-                        f.debug_tuple("Level::Error").finish()
-                      }
-                    }
-                  }
-                }
-
-                impl Level{
-                  #[doc(hidden)]
-                  pub unsafe fn _lift(val: u8) -> Level{
-                    if !cfg!(debug_assertions) {
-                      return unsafe { ::core::mem::transmute(val) };
-                    }
-
-                    match val {
-                      0 => Level::Trace,
-                      1 => Level::Debug,
-                      2 => Level::Info,
-                      3 => Level::Warn,
-                      4 => Level::Error,
-
-                      _ => panic!("invalid enum discriminant"),
-                    }
-                  }
-                }
-
-                #[allow(unused_unsafe, clippy::all)]
-                /// Returns true if messages at this level are logged. Check it before building an expensive message.
-                #[allow(async_fn_in_trait)]
-                pub fn enabled(level: Level,) -> bool{
-                  unsafe {
-
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "enabled"]
-                      fn wit_import0(_: i32, ) -> i32;
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import0(_: i32, ) -> i32 { unreachable!() }
-                    let ret = wit_import0(level.clone() as i32);
-                    _rt::bool_lift(ret as u8)
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
-                #[allow(async_fn_in_trait)]
-                pub fn emit(level: Level,message: &str,fields: &[Label],) -> (){
-                  unsafe {
-                    let vec0 = message;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let vec4 = fields;
-                    let len4 = vec4.len();
-                    let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                    let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
-                      let base = result4.add(i * (4*::core::mem::size_of::<*const u8>()));
-                      {
-                        let super::super::super::kperf::core::vocabulary::Label{ key:key1, value:value1, } = e;
-                        let vec2 = key1;
-                        let ptr2 = vec2.as_ptr().cast::<u8>();
-                        let len2 = vec2.len();
-                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
-                        *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
-                        let vec3 = value1;
-                        let ptr3 = vec3.as_ptr().cast::<u8>();
-                        let len3 = vec3.len();
-                        *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-                        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr3.cast_mut();
-                      }
-                    }
-
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:core/logging@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "emit"]
-                      fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import5(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, ) { unreachable!() }
-                    wit_import5(level.clone() as i32, ptr0.cast_mut(), len0, result4, len4);
-                  }
-                }
-
-              }
-
-            }
-            pub mod report {
-              /// Output destinations. The user declares them, and the plugin refers to them only by name.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod sink {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-                /// A file or standard output. A file appears atomically under its name when `finish` is called.
-
-                #[derive(Debug)]
-                #[repr(transparent)]
-                pub struct Output{
-                  handle: _rt::Resource<Output>,
-                }
-
-                impl Output{
-                  #[doc(hidden)]
-                  pub unsafe fn from_handle(handle: u32) -> Self {
-                    Self {
-                      handle: unsafe { _rt::Resource::from_handle(handle) },
-                    }
-                  }
-
-                  #[doc(hidden)]
-                  pub fn take_handle(&self) -> u32 {
-                    _rt::Resource::take_handle(&self.handle)
-                  }
-
-                  #[doc(hidden)]
-                  pub fn handle(&self) -> u32 {
-                    _rt::Resource::handle(&self.handle)
-                  }
-                }
-                
-
-                unsafe impl _rt::WasmResource for Output{
-                  #[inline]
-                  unsafe fn drop(_handle: u32) {
-                    
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "[resource-drop]output"]
-                      fn drop(_: i32, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
-                    
-                    unsafe { drop(_handle as i32); }
-                  }
-                }
-                
-                /// An HTTP request relative to a destination's URL.
-                #[derive(Clone, PartialEq)]
-                pub struct Delivery {
-                  /// `GET`, `PUT`, `POST` or `DELETE`.
-                  pub method: _rt::String,
-                  /// Percent-encoded path to append to the destination's URL. It must not escape that URL.
-                  pub path: _rt::String,
-                  /// For example `content-type`.
-                  pub headers: _rt::Vec::<Label>,
-                  /// Empty = none.
-                  pub body: _rt::Vec::<u8>,
-                  /// True if the host may retry the request after a transient failure (connection error, 429, 502, 503, 504).
-                  pub retry: bool,
-                }
-                impl ::core::fmt::Debug for Delivery {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Delivery").field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("retry", &self.retry).finish()
-                  }
-                }
-                /// A destination's HTTP response.
-                #[derive(Clone, PartialEq)]
-                pub struct Receipt {
-                  /// HTTP status.
-                  pub status: u32,
-                  /// Response headers, with lower-case names. Values that are not text are omitted.
-                  pub headers: _rt::Vec::<Label>,
-                  /// At most 64 KiB.
-                  pub body: _rt::Vec::<u8>,
-                }
-                impl ::core::fmt::Debug for Receipt {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Receipt").field("status", &self.status).field("headers", &self.headers).field("body", &self.body).finish()
-                  }
-                }
-                impl Output {
-                  #[allow(unused_unsafe, clippy::all)]
-                  /// Writes a chunk of at most 1 MiB.
-                  #[allow(async_fn_in_trait)]
-                  pub fn write(&self,chunk: &[u8],) -> ::core::result::Result<(),Failure>{
-                    unsafe {
-
-                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                      let vec0 = chunk;
+                      let vec0 = name;
                       let ptr0 = vec0.as_ptr().cast::<u8>();
                       let len0 = vec0.len();
-                      let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      let Delivery{ method:method1, path:path1, headers:headers1, body:body1, retry:retry1, } = request;
+                      let vec2 = method1;
+                      let ptr2 = vec2.as_ptr().cast::<u8>();
+                      let len2 = vec2.len();
+                      let vec3 = path1;
+                      let ptr3 = vec3.as_ptr().cast::<u8>();
+                      let len3 = vec3.len();
+                      let vec7 = headers1;
+                      let len7 = vec7.len();
+                      let layout7 = _rt::alloc::Layout::from_size_align(vec7.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                      let (result7, _cleanup7) = wit_bindgen::rt::Cleanup::new(layout7);for (i, e) in vec7.into_iter().enumerate() {
+                        let base = result7.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        {
+                          let super::super::super::kperf::core::vocabulary::Label{ key:key4, value:value4, } = e;
+                          let vec5 = key4;
+                          let ptr5 = vec5.as_ptr().cast::<u8>();
+                          let len5 = vec5.len();
+                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+                          *base.add(0).cast::<*mut u8>() = ptr5.cast_mut();
+                          let vec6 = value4;
+                          let ptr6 = vec6.as_ptr().cast::<u8>();
+                          let len6 = vec6.len();
+                          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+                          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
+                        }
+                      }
+                      let vec8 = body1;
+                      let ptr8 = vec8.as_ptr().cast::<u8>();
+                      let len8 = vec8.len();
+                      let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
                       #[cfg(target_arch = "wasm32")]
                       #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
                       unsafe extern "C" {
-                        #[link_name = "[method]output.write"]
-                        fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, );
+                        #[link_name = "send"]
+                        fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import2(_: i32, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                      wit_import2((self).handle() as i32, ptr0.cast_mut(), len0, ptr1);
-                      let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-                      let result19 = match l3 {
+                      unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+                      wit_import10(ptr0.cast_mut(), len0, ptr2.cast_mut(), len2, ptr3.cast_mut(), len3, result7, len7, ptr8.cast_mut(), len8, match retry1 { true => 1, false => 0 }, ptr9);
+                      let l11 = i32::from(*ptr9.add(0).cast::<u8>());
+                      let result40 = match l11 {
                         0 => {
-                          let e = ();
+                          let e = {
+                            let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+                            let l13 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l14 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base21 = l13;
+                            let len21 = l14;
+                            let mut result21 = _rt::Vec::with_capacity(len21);
+                            for i in 0..len21 {
+                              let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e21 = {
+                                let l15 = *base.add(0).cast::<*mut u8>();
+                                let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len17 = l16;
+                                let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+                                let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len20 = l19;
+                                let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+
+                                super::super::super::kperf::core::vocabulary::Label{
+                                  key: _rt::string_lift(bytes17),
+                                  value: _rt::string_lift(bytes20),
+                                }
+                              };
+                              result21.push(e21);
+                            }
+                            _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                            let l22 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l23 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len24 = l23;
+
+                            Receipt{
+                              status: l12 as u32,
+                              headers: result21,
+                              body: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l22.cast(), len24, len24)),
+                            }
+                          };
                           Ok(e)
                         }
                         1 => {
                           let e = {
-                            let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len6 = l5;
-                            let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                            let l7 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l8 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let len9 = l8;
-                            let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                            let l10 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                            let l11 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base18 = l10;
-                            let len18 = l11;
-                            let mut result18 = _rt::Vec::with_capacity(len18);
-                            for i in 0..len18 {
-                              let base = base18.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e18 = {
-                                let l12 = *base.add(0).cast::<*mut u8>();
-                                let l13 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len14 = l13;
-                                let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                                let l15 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l16 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len17 = l16;
-                                let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+                            let l25 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l26 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len27 = l26;
+                            let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
+                            let l28 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l29 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len30 = l29;
+                            let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
+                            let l31 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l32 = *ptr9.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base39 = l31;
+                            let len39 = l32;
+                            let mut result39 = _rt::Vec::with_capacity(len39);
+                            for i in 0..len39 {
+                              let base = base39.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e39 = {
+                                let l33 = *base.add(0).cast::<*mut u8>();
+                                let l34 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len35 = l34;
+                                let bytes35 = _rt::Vec::from_raw_parts(l33.cast(), len35, len35);
+                                let l36 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l37 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len38 = l37;
+                                let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
 
                                 super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes14),
-                                  value: _rt::string_lift(bytes17),
+                                  key: _rt::string_lift(bytes35),
+                                  value: _rt::string_lift(bytes38),
                                 }
                               };
-                              result18.push(e18);
+                              result39.push(e39);
                             }
-                            _rt::cabi_dealloc(base18, len18 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                            _rt::cabi_dealloc(base39, len39 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
 
                             super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes6),
-                              message: _rt::string_lift(bytes9),
-                              hints: result18,
+                              code: _rt::string_lift(bytes27),
+                              message: _rt::string_lift(bytes30),
+                              hints: result39,
                             }
                           };
                           Err(e)
                         }
                         _ => _rt::invalid_enum_discriminant(),
                       };
-                      result19
+                      result40
                     }
                   }
+
                 }
-                impl Output {
+
+                /// Paginated access to the raw per-request samples of a run. Reports omit samples because there may be millions.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod samples {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  /// Samples of one phase, as columns of equal length, in order of completion.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Page {
+                    /// Index into the phase's `series`.
+                    pub series: _rt::Vec::<u32>,
+                    /// Scheduled send time, in microseconds since the Unix epoch.
+                    pub intended_unix_us: _rt::Vec::<u64>,
+                    /// Response time: from the scheduled send time to completion, in nanoseconds.
+                    pub response_ns: _rt::Vec::<u64>,
+                    /// Service time: from the actual send time to completion, in nanoseconds.
+                    pub service_ns: _rt::Vec::<u64>,
+                    /// 0 = success, otherwise 1 + an index into `failures`.
+                    pub failure: _rt::Vec::<u32>,
+                  }
+                  impl ::core::fmt::Debug for Page {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Page").field("series", &self.series).field("intended-unix-us", &self.intended_unix_us).field("response-ns", &self.response_ns).field("service-ns", &self.service_ns).field("failure", &self.failure).finish()
+                    }
+                  }
+                  /// A distinct request failure.
+                  #[derive(Clone, PartialEq)]
+                  pub struct FailedExchange {
+                    /// `http`, `http2-protocol`, `connection` (includes timeouts) or `unknown`.
+                    pub class: _rt::String,
+                    /// HTTP status code; 0 if there is none.
+                    pub status: u32,
+                    /// Empty for `http`.
+                    pub message: _rt::String,
+                  }
+                  impl ::core::fmt::Debug for FailedExchange {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("FailedExchange").field("class", &self.class).field("status", &self.status).field("message", &self.message).finish()
+                    }
+                  }
                   #[allow(unused_unsafe, clippy::all)]
-                  /// Commits the output. Output that is not committed is discarded.
+                  /// Returns up to 65,536 samples of a phase, starting at index `first`. A page past the last sample is empty. `report` is an
+                  /// index into the reports passed to `finish`, and `phase` is an index into that report's `phases`. Returns none if the user did
+                  /// not request raw data.
                   #[allow(async_fn_in_trait)]
-                  pub fn finish(&self,) -> ::core::result::Result<(),Failure>{
+                  pub fn read(report: u32,phase: u32,first: u64,) -> ::core::option::Option<Page>{
                     unsafe {
 
                       #[cfg_attr(target_pointer_width="64", repr(align(8)))]
                       #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                      struct RetArea([::core::mem::MaybeUninit::<u8>; 11*::core::mem::size_of::<*const u8>()]);
+                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 11*::core::mem::size_of::<*const u8>()]);
                       let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
                       #[cfg(target_arch = "wasm32")]
-                      #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
+                      #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
                       unsafe extern "C" {
-                        #[link_name = "[method]output.finish"]
-                        fn wit_import1(_: i32, _: *mut u8, );
+                        #[link_name = "read"]
+                        fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, );
                       }
 
                       #[cfg(not(target_arch = "wasm32"))]
-                      unsafe extern "C" fn wit_import1(_: i32, _: *mut u8, ) { unreachable!() }
-                      wit_import1((self).handle() as i32, ptr0);
+                      unsafe extern "C" fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, ) { unreachable!() }
+                      wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), _rt::as_i64(&first), ptr0);
                       let l2 = i32::from(*ptr0.add(0).cast::<u8>());
                       let result18 = match l2 {
-                        0 => {
-                          let e = ();
-                          Ok(e)
-                        }
+                        0 => None,
                         1 => {
                           let e = {
                             let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
                             let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
                             let len5 = l4;
-                            let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
                             let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
                             let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
                             let len8 = l7;
-                            let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
                             let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
                             let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                            let base17 = l9;
-                            let len17 = l10;
-                            let mut result17 = _rt::Vec::with_capacity(len17);
-                            for i in 0..len17 {
-                              let base = base17.add(i * (4*::core::mem::size_of::<*const u8>()));
-                              let e17 = {
-                                let l11 = *base.add(0).cast::<*mut u8>();
-                                let l12 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len13 = l12;
-                                let bytes13 = _rt::Vec::from_raw_parts(l11.cast(), len13, len13);
-                                let l14 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                                let l15 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                                let len16 = l15;
-                                let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                            let len11 = l10;
+                            let l12 = *ptr0.add(7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l13 = *ptr0.add(8*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len14 = l13;
+                            let l15 = *ptr0.add(9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l16 = *ptr0.add(10*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len17 = l16;
 
-                                super::super::super::kperf::core::vocabulary::Label{
-                                  key: _rt::string_lift(bytes13),
-                                  value: _rt::string_lift(bytes16),
-                                }
-                              };
-                              result17.push(e17);
-                            }
-                            _rt::cabi_dealloc(base17, len17 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                            super::super::super::kperf::core::vocabulary::Failure{
-                              code: _rt::string_lift(bytes5),
-                              message: _rt::string_lift(bytes8),
-                              hints: result17,
+                            Page{
+                              series: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l3.cast(), len5, len5)),
+                              intended_unix_us: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8)),
+                              response_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l9.cast(), len11, len11)),
+                              service_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l12.cast(), len14, len14)),
+                              failure: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l15.cast(), len17, len17)),
                             }
                           };
-                          Err(e)
+                          Some(e)
                         }
                         _ => _rt::invalid_enum_discriminant(),
                       };
                       result18
                     }
                   }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Opens a file, standard output or directory destination. For a directory, `file` is the name of the file to write, without
-                /// path separators; otherwise it is empty. A third-party exporter must use a data file extension (`json`, `csv`, `txt`, …), and
-                /// the host inserts the run ID before the extension: `a.json` becomes `a-RUN.json`.
-                ///
-                /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `too-many-outputs`, `io`. Writes fail with `too-large`, `closed` or
-                /// `io`.
-                #[allow(async_fn_in_trait)]
-                pub fn open(name: &str,file: &str,) -> ::core::result::Result<Output,Failure>{
-                  unsafe {
+                  #[allow(unused_unsafe, clippy::all)]
+                  /// Returns the distinct failures that the pages of a phase refer to.
+                  #[allow(async_fn_in_trait)]
+                  pub fn failures(report: u32,phase: u32,) -> _rt::Vec::<FailedExchange>{
+                    unsafe {
 
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = name;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let vec1 = file;
-                    let ptr1 = vec1.as_ptr().cast::<u8>();
-                    let len1 = vec1.len();
-                    let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "open"]
-                      fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                    wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
-                    let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-                    let result21 = match l4 {
-                      0 => {
-                        let e = {
-                          let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-
-                          Output::from_handle(l5 as u32)
-                        };
-                        Ok(e)
+                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                      struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
+                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
+                      let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
+                      unsafe extern "C" {
+                        #[link_name = "failures"]
+                        fn wit_import1(_: i32, _: i32, _: *mut u8, );
                       }
-                      1 => {
-                        let e = {
-                          let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len8 = l7;
-                          let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-                          let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len11 = l10;
-                          let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                          let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base20 = l12;
-                          let len20 = l13;
-                          let mut result20 = _rt::Vec::with_capacity(len20);
-                          for i in 0..len20 {
-                            let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e20 = {
-                              let l14 = *base.add(0).cast::<*mut u8>();
-                              let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len16 = l15;
-                              let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
-                              let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len19 = l18;
-                              let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
 
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes16),
-                                value: _rt::string_lift(bytes19),
-                              }
-                            };
-                            result20.push(e20);
-                          }
-                          _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes8),
-                            message: _rt::string_lift(bytes11),
-                            hints: result20,
-                          }
-                        };
-                        Err(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result21
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Sends a request to a URL destination. The host handles timeouts, TLS and retries. Any HTTP status is returned as a receipt.
-                /// Failure codes: `no-such-sink`, `wrong-kind`, `denied`, `too-large`, `unreachable`.
-                #[allow(async_fn_in_trait)]
-                pub fn send(name: &str,request: &Delivery,) -> ::core::result::Result<Receipt,Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = name;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let Delivery{ method:method1, path:path1, headers:headers1, body:body1, retry:retry1, } = request;
-                    let vec2 = method1;
-                    let ptr2 = vec2.as_ptr().cast::<u8>();
-                    let len2 = vec2.len();
-                    let vec3 = path1;
-                    let ptr3 = vec3.as_ptr().cast::<u8>();
-                    let len3 = vec3.len();
-                    let vec7 = headers1;
-                    let len7 = vec7.len();
-                    let layout7 = _rt::alloc::Layout::from_size_align(vec7.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                    let (result7, _cleanup7) = wit_bindgen::rt::Cleanup::new(layout7);for (i, e) in vec7.into_iter().enumerate() {
-                      let base = result7.add(i * (4*::core::mem::size_of::<*const u8>()));
-                      {
-                        let super::super::super::kperf::core::vocabulary::Label{ key:key4, value:value4, } = e;
-                        let vec5 = key4;
-                        let ptr5 = vec5.as_ptr().cast::<u8>();
-                        let len5 = vec5.len();
-                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
-                        *base.add(0).cast::<*mut u8>() = ptr5.cast_mut();
-                        let vec6 = value4;
-                        let ptr6 = vec6.as_ptr().cast::<u8>();
-                        let len6 = vec6.len();
-                        *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
-                        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
-                      }
-                    }
-                    let vec8 = body1;
-                    let ptr8 = vec8.as_ptr().cast::<u8>();
-                    let len8 = vec8.len();
-                    let ptr9 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:report/sink@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "send"]
-                      fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import10(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
-                    wit_import10(ptr0.cast_mut(), len0, ptr2.cast_mut(), len2, ptr3.cast_mut(), len3, result7, len7, ptr8.cast_mut(), len8, match retry1 { true => 1, false => 0 }, ptr9);
-                    let l11 = i32::from(*ptr9.add(0).cast::<u8>());
-                    let result40 = match l11 {
-                      0 => {
-                        let e = {
-                          let l12 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
-                          let l13 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l14 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base21 = l13;
-                          let len21 = l14;
-                          let mut result21 = _rt::Vec::with_capacity(len21);
-                          for i in 0..len21 {
-                            let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e21 = {
-                              let l15 = *base.add(0).cast::<*mut u8>();
-                              let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len17 = l16;
-                              let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-                              let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len20 = l19;
-                              let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes17),
-                                value: _rt::string_lift(bytes20),
-                              }
-                            };
-                            result21.push(e21);
-                          }
-                          _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                          let l22 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l23 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len24 = l23;
-
-                          Receipt{
-                            status: l12 as u32,
-                            headers: result21,
-                            body: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l22.cast(), len24, len24)),
-                          }
-                        };
-                        Ok(e)
-                      }
-                      1 => {
-                        let e = {
-                          let l25 = *ptr9.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l26 = *ptr9.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len27 = l26;
-                          let bytes27 = _rt::Vec::from_raw_parts(l25.cast(), len27, len27);
-                          let l28 = *ptr9.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l29 = *ptr9.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len30 = l29;
-                          let bytes30 = _rt::Vec::from_raw_parts(l28.cast(), len30, len30);
-                          let l31 = *ptr9.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l32 = *ptr9.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base39 = l31;
-                          let len39 = l32;
-                          let mut result39 = _rt::Vec::with_capacity(len39);
-                          for i in 0..len39 {
-                            let base = base39.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e39 = {
-                              let l33 = *base.add(0).cast::<*mut u8>();
-                              let l34 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len35 = l34;
-                              let bytes35 = _rt::Vec::from_raw_parts(l33.cast(), len35, len35);
-                              let l36 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l37 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len38 = l37;
-                              let bytes38 = _rt::Vec::from_raw_parts(l36.cast(), len38, len38);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes35),
-                                value: _rt::string_lift(bytes38),
-                              }
-                            };
-                            result39.push(e39);
-                          }
-                          _rt::cabi_dealloc(base39, len39 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes27),
-                            message: _rt::string_lift(bytes30),
-                            hints: result39,
-                          }
-                        };
-                        Err(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result40
-                  }
-                }
-
-              }
-
-              /// Paginated access to the raw per-request samples of a run. Reports omit samples because there may be millions.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod samples {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                /// Samples of one phase, as columns of equal length, in order of completion.
-                #[derive(Clone, PartialEq)]
-                pub struct Page {
-                  /// Index into the phase's `series`.
-                  pub series: _rt::Vec::<u32>,
-                  /// Scheduled send time, in microseconds since the Unix epoch.
-                  pub intended_unix_us: _rt::Vec::<u64>,
-                  /// Response time: from the scheduled send time to completion, in nanoseconds.
-                  pub response_ns: _rt::Vec::<u64>,
-                  /// Service time: from the actual send time to completion, in nanoseconds.
-                  pub service_ns: _rt::Vec::<u64>,
-                  /// 0 = success, otherwise 1 + an index into `failures`.
-                  pub failure: _rt::Vec::<u32>,
-                }
-                impl ::core::fmt::Debug for Page {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Page").field("series", &self.series).field("intended-unix-us", &self.intended_unix_us).field("response-ns", &self.response_ns).field("service-ns", &self.service_ns).field("failure", &self.failure).finish()
-                  }
-                }
-                /// A distinct request failure.
-                #[derive(Clone, PartialEq)]
-                pub struct FailedExchange {
-                  /// `http`, `http2-protocol`, `connection` (includes timeouts) or `unknown`.
-                  pub class: _rt::String,
-                  /// HTTP status code; 0 if there is none.
-                  pub status: u32,
-                  /// Empty for `http`.
-                  pub message: _rt::String,
-                }
-                impl ::core::fmt::Debug for FailedExchange {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("FailedExchange").field("class", &self.class).field("status", &self.status).field("message", &self.message).finish()
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Returns up to 65,536 samples of a phase, starting at index `first`. A page past the last sample is empty. `report` is an
-                /// index into the reports passed to `finish`, and `phase` is an index into that report's `phases`. Returns none if the user did
-                /// not request raw data.
-                #[allow(async_fn_in_trait)]
-                pub fn read(report: u32,phase: u32,first: u64,) -> ::core::option::Option<Page>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 11*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 11*::core::mem::size_of::<*const u8>()]);
-                    let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "read"]
-                      fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import1(_: i32, _: i32, _: i64, _: *mut u8, ) { unreachable!() }
-                    wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), _rt::as_i64(&first), ptr0);
-                    let l2 = i32::from(*ptr0.add(0).cast::<u8>());
-                    let result18 = match l2 {
-                      0 => None,
-                      1 => {
-                        let e = {
-                          let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l4 = *ptr0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len5 = l4;
-                          let l6 = *ptr0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l7 = *ptr0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len8 = l7;
-                          let l9 = *ptr0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l10 = *ptr0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len11 = l10;
-                          let l12 = *ptr0.add(7*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l13 = *ptr0.add(8*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len14 = l13;
-                          let l15 = *ptr0.add(9*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l16 = *ptr0.add(10*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len17 = l16;
-
-                          Page{
-                            series: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l3.cast(), len5, len5)),
-                            intended_unix_us: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8)),
-                            response_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l9.cast(), len11, len11)),
-                            service_ns: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l12.cast(), len14, len14)),
-                            failure: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l15.cast(), len17, len17)),
-                          }
-                        };
-                        Some(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result18
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Returns the distinct failures that the pages of a phase refer to.
-                #[allow(async_fn_in_trait)]
-                pub fn failures(report: u32,phase: u32,) -> _rt::Vec::<FailedExchange>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 2*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
-                    let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:report/samples@0.1.0")]
-                    unsafe extern "C" {
-                      #[link_name = "failures"]
-                      fn wit_import1(_: i32, _: i32, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import1(_: i32, _: i32, _: *mut u8, ) { unreachable!() }
-                    wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), ptr0);
-                    let l2 = *ptr0.add(0).cast::<*mut u8>();
-                    let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let base11 = l2;
-                    let len11 = l3;
-                    let mut result11 = _rt::Vec::with_capacity(len11);
-                    for i in 0..len11 {
-                      let base = base11.add(i * (5*::core::mem::size_of::<*const u8>()));
-                      let e11 = {
-                        let l4 = *base.add(0).cast::<*mut u8>();
-                        let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        let len6 = l5;
-                        let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-                        let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i32>();
-                        let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                        let l9 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        let len10 = l9;
-                        let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
-
-                        FailedExchange{
-                          class: _rt::string_lift(bytes6),
-                          status: l7 as u32,
-                          message: _rt::string_lift(bytes10),
-                        }
-                      };
-                      result11.push(e11);
-                    }
-                    _rt::cabi_dealloc(base11, len11 * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                    let result12 = result11;
-                    result12
-                  }
-                }
-
-              }
-
-            }
-            pub mod workload {
-              /// Paginated access to user-provided files of any size, such as a log to replay or a list of names.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod data {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-                #[allow(unused_unsafe, clippy::all)]
-                /// Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
-                /// decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
-                ///
-                /// `file` is relative to the `--files` directory. Built-in plugins can also read relative to the directory of their profile or
-                /// configuration. Failure codes: `denied` (no such directory, a path outside it, or a credentials file), `not-found`, `invalid`
-                /// (not a file, or corrupt).
-                #[allow(async_fn_in_trait)]
-                pub fn read(file: &str,offset: u64,) -> ::core::result::Result<_rt::Vec::<u8>,Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = file;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:workload/data@0.1.1")]
-                    unsafe extern "C" {
-                      #[link_name = "read"]
-                      fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
-                    wit_import2(ptr0.cast_mut(), len0, _rt::as_i64(&offset), ptr1);
-                    let l3 = i32::from(*ptr1.add(0).cast::<u8>());
-                    let result22 = match l3 {
-                      0 => {
-                        let e = {
-                          let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import1(_: i32, _: i32, _: *mut u8, ) { unreachable!() }
+                      wit_import1(_rt::as_i32(&report), _rt::as_i32(&phase), ptr0);
+                      let l2 = *ptr0.add(0).cast::<*mut u8>();
+                      let l3 = *ptr0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base11 = l2;
+                      let len11 = l3;
+                      let mut result11 = _rt::Vec::with_capacity(len11);
+                      for i in 0..len11 {
+                        let base = base11.add(i * (5*::core::mem::size_of::<*const u8>()));
+                        let e11 = {
+                          let l4 = *base.add(0).cast::<*mut u8>();
+                          let l5 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
                           let len6 = l5;
+                          let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+                          let l7 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<i32>();
+                          let l8 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l9 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          let len10 = l9;
+                          let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
 
-                          <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l4.cast(), len6, len6))
-                        };
-                        Ok(e)
-                      }
-                      1 => {
-                        let e = {
-                          let l7 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l8 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len9 = l8;
-                          let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-                          let l10 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l11 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len12 = l11;
-                          let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-                          let l13 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l14 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base21 = l13;
-                          let len21 = l14;
-                          let mut result21 = _rt::Vec::with_capacity(len21);
-                          for i in 0..len21 {
-                            let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e21 = {
-                              let l15 = *base.add(0).cast::<*mut u8>();
-                              let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len17 = l16;
-                              let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
-                              let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len20 = l19;
-                              let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes17),
-                                value: _rt::string_lift(bytes20),
-                              }
-                            };
-                            result21.push(e21);
-                          }
-                          _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes9),
-                            message: _rt::string_lift(bytes12),
-                            hints: result21,
+                          FailedExchange{
+                            class: _rt::string_lift(bytes6),
+                            status: l7 as u32,
+                            message: _rt::string_lift(bytes10),
                           }
                         };
-                        Err(e)
+                        result11.push(e11);
                       }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result22
-                  }
-                }
-
-              }
-
-              /// Counters that a generator defines itself. The report has their sums over all shards as the metric `generator_counter`.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod counters {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[allow(unused_unsafe, clippy::all)]
-                /// Adds `value` to a counter. A name has 1 to 64 ASCII letters, digits, `_`, `-` or `.`, and a generator has at most 100
-                /// counters; the call traps otherwise. `next` runs ahead of the load, so it may count requests that are never sent.
-                #[allow(async_fn_in_trait)]
-                pub fn add(name: &str,value: u64,) -> (){
-                  unsafe {
-                    let vec0 = name;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:workload/counters@0.1.1")]
-                    unsafe extern "C" {
-                      #[link_name = "add"]
-                      fn wit_import1(_: *mut u8, _: usize, _: i64, );
+                      _rt::cabi_dealloc(base11, len11 * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                      let result12 = result11;
+                      result12
                     }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, _: i64, ) { unreachable!() }
-                    wit_import1(ptr0.cast_mut(), len0, _rt::as_i64(&value));
                   }
+
                 }
 
               }
-
-              /// Maps kinds to the resources that the API server serves.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod discovery {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-                #[derive(Clone, PartialEq)]
-                pub struct ApiResource {
-                  /// The name of the resource in paths, such as `deployments`.
-                  pub plural: _rt::String,
-                  pub namespaced: bool,
-                }
-                impl ::core::fmt::Debug for ApiResource {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("ApiResource").field("plural", &self.plural).field("namespaced", &self.namespaced).finish()
-                  }
-                }
-                #[allow(unused_unsafe, clippy::all)]
-                /// Resolves a kind, such as `Deployment` of `apps/v1`. Call it only in `open`, because it may wait for the server. If there is
-                /// no server yet, as when a profile is validated, the result is a guess: the conventional plural, and namespaced. Failure
-                /// code: `not-found`.
-                #[allow(async_fn_in_trait)]
-                pub fn resolve(api_version: &str,kind: &str,) -> ::core::result::Result<ApiResource,Failure>{
-                  unsafe {
-
-                    #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-                    #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-                    struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-                    let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-                    let vec0 = api_version;
-                    let ptr0 = vec0.as_ptr().cast::<u8>();
-                    let len0 = vec0.len();
-                    let vec1 = kind;
-                    let ptr1 = vec1.as_ptr().cast::<u8>();
-                    let len1 = vec1.len();
-                    let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "kperf:workload/discovery@0.1.1")]
-                    unsafe extern "C" {
-                      #[link_name = "resolve"]
-                      fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
-                    }
-
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
-                    wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
-                    let l4 = i32::from(*ptr2.add(0).cast::<u8>());
-                    let result24 = match l4 {
-                      0 => {
-                        let e = {
-                          let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len7 = l6;
-                          let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
-                          let l8 = i32::from(*ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<u8>());
-
-                          ApiResource{
-                            plural: _rt::string_lift(bytes7),
-                            namespaced: _rt::bool_lift(l8 as u8),
-                          }
-                        };
-                        Ok(e)
-                      }
-                      1 => {
-                        let e = {
-                          let l9 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l10 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len11 = l10;
-                          let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
-                          let l12 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l13 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let len14 = l13;
-                          let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
-                          let l15 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                          let l16 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                          let base23 = l15;
-                          let len23 = l16;
-                          let mut result23 = _rt::Vec::with_capacity(len23);
-                          for i in 0..len23 {
-                            let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
-                            let e23 = {
-                              let l17 = *base.add(0).cast::<*mut u8>();
-                              let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len19 = l18;
-                              let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
-                              let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                              let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                              let len22 = l21;
-                              let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
-
-                              super::super::super::kperf::core::vocabulary::Label{
-                                key: _rt::string_lift(bytes19),
-                                value: _rt::string_lift(bytes22),
-                              }
-                            };
-                            result23.push(e23);
-                          }
-                          _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-
-                          super::super::super::kperf::core::vocabulary::Failure{
-                            code: _rt::string_lift(bytes11),
-                            message: _rt::string_lift(bytes14),
-                            hints: result23,
-                          }
-                        };
-                        Err(e)
-                      }
-                      _ => _rt::invalid_enum_discriminant(),
-                    };
-                    result24
-                  }
-                }
-
-              }
-
-              /// Types for requests and their outcomes.
-              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-              pub mod requests {
-                #[used]
-                #[doc(hidden)]
-                static __FORCE_SECTION_REF: fn() =
-                super::super::super::__link_custom_section_describing_imports;
-                
-                use super::super::super::_rt;
-                #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-                /// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
-                #[derive(Clone, PartialEq)]
-                pub struct Template {
-                  /// Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
-                  /// 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
-                  /// plugins use `METHOD path`, to which kperf-compatible exporters add the server.
-                  pub series: _rt::String,
-                  /// HTTP method, upper case.
-                  pub method: _rt::String,
-                  /// Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
-                  /// must have its own path; a request without one is a plugin error.
-                  pub path: _rt::String,
-                  /// Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
-                  /// `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
-                  /// `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
-                  pub headers: _rt::Vec::<Label>,
-                  /// Default body, for requests without their own.
-                  pub body: _rt::Vec::<u8>,
-                  /// How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
-                  ///
-                  /// - `request`: a single response, read to the end.
-                  /// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
-                  /// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
-                  pub kind: _rt::String,
-                  /// Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
-                  /// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
-                  /// is searched, and at most 64 KiB of values are captured per response.
-                  pub capture: _rt::Vec::<_rt::String>,
-                  /// Additional settings. The host ignores unknown keys. Known keys:
-                  ///
-                  /// - `hold-ms`: required for templates of kind `watch`.
-                  /// - `user`: the name under which the report's results by user count the template's requests.
-                  /// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
-                  /// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
-                  /// - `repeat-warning`: a warning to print before a run that sends the template in more than one phase.
-                  pub hints: _rt::Vec::<Label>,
-                }
-                impl ::core::fmt::Debug for Template {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Template").field("series", &self.series).field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("kind", &self.kind).field("capture", &self.capture).field("hints", &self.hints).finish()
-                  }
-                }
-                /// A named column, for rarely used data and future extensions.
-                #[derive(Clone, PartialEq)]
-                pub struct Column {
-                  pub name: _rt::String,
-                  /// One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
-                  pub numbers: _rt::Vec::<u64>,
-                  /// The concatenated texts, with no bytes left over; empty in a numeric column.
-                  pub text: _rt::Vec::<u8>,
-                }
-                impl ::core::fmt::Debug for Column {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Column").field("name", &self.name).field("numbers", &self.numbers).field("text", &self.text).finish()
-                  }
-                }
-                /// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
-                /// length is a plugin error.
-                #[derive(Clone, PartialEq)]
-                pub struct Batch {
-                  pub count: u32,
-                  /// Index of the template.
-                  pub template: _rt::Vec::<u32>,
-                  /// Length of the request's path in `arena`; 0 = use the template's path.
-                  pub path_len: _rt::Vec::<u32>,
-                  /// Length of the request's body in `arena`; 0 = use the template's body.
-                  pub body_len: _rt::Vec::<u32>,
-                  /// Opaque to the host and returned in `outcomes`. Keep it below 2^53.
-                  pub tag: _rt::Vec::<u64>,
-                  /// The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
-                  pub arena: _rt::Vec::<u8>,
-                  /// Optional columns. An unknown name is a plugin error.
-                  ///
-                  /// - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
-                  /// - `deadline_ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
-                  ///   the wait for a stream and to each attempt.
-                  /// - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
-                  ///   Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
-                  pub extra: _rt::Vec::<Column>,
-                  /// True if the generator has no requests after this batch. `count` may still be above zero.
-                  pub done: bool,
-                }
-                impl ::core::fmt::Debug for Batch {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Batch").field("count", &self.count).field("template", &self.template).field("path-len", &self.path_len).field("body-len", &self.body_len).field("tag", &self.tag).field("arena", &self.arena).field("extra", &self.extra).field("done", &self.done).finish()
-                  }
-                }
-                /// Information about a generator instance, passed to `open`.
-                #[derive(Clone, PartialEq)]
-                pub struct OpenContext {
-                  /// Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
-                  pub seed: u64,
-                  /// Zero-based index of this instance.
-                  pub shard: u32,
-                  /// Number of instances that share the work.
-                  pub shards: u32,
-                  /// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
-                  /// `timeout`.
-                  pub deadline_ms: u64,
-                  /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase` and `entry`; `namespace` if the run has one;
-                  /// `runner` (zero-based) and `runners` in a runner group.
-                  pub labels: _rt::Vec::<Label>,
-                }
-                impl ::core::fmt::Debug for OpenContext {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("OpenContext").field("seed", &self.seed).field("shard", &self.shard).field("shards", &self.shards).field("deadline-ms", &self.deadline_ms).field("labels", &self.labels).finish()
-                  }
-                }
-                /// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
-                #[derive(Clone, PartialEq)]
-                pub struct Outcomes {
-                  pub count: u32,
-                  pub tag: _rt::Vec::<u64>,
-                  pub template: _rt::Vec::<u32>,
-                  /// HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
-                  pub status: _rt::Vec::<u32>,
-                  /// Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
-                  pub service_ns: _rt::Vec::<u64>,
-                  /// Size of the response body on the wire, before any decompression, in bytes.
-                  pub size: _rt::Vec::<u64>,
-                  /// Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
-                  /// with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
-                  pub capture_len: _rt::Vec::<u32>,
-                  pub arena: _rt::Vec::<u8>,
-                  /// Additional columns. A missing column means zero for every request. Ignore unknown columns.
-                  ///
-                  /// - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
-                  ///   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
-                  pub extra: _rt::Vec::<Column>,
-                }
-                impl ::core::fmt::Debug for Outcomes {
-                  fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                    f.debug_struct("Outcomes").field("count", &self.count).field("tag", &self.tag).field("template", &self.template).field("status", &self.status).field("service-ns", &self.service_ns).field("size", &self.size).field("capture-len", &self.capture_len).field("arena", &self.arena).field("extra", &self.extra).finish()
-                  }
-                }
-
-              }
-
-            }
-          }
-          #[allow(dead_code, clippy::all)]
-          pub mod exports {
-            pub mod kperf {
-              pub mod benchmark {
-                /// Exported by a benchmark.
+              pub mod workload {
+                /// Paginated access to user-provided files of any size, such as a log to replay or a list of names.
                 #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-                pub mod benchmark {
+                pub mod data {
                   #[used]
                   #[doc(hidden)]
                   static __FORCE_SECTION_REF: fn() =
-                  super::super::super::super::__link_custom_section_describing_imports;
+                  super::super::super::__link_custom_section_describing_imports;
                   
-                  use super::super::super::super::_rt;
-                  #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
-                  #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-                  /// Information about the run, passed to `run`.
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+                  #[allow(unused_unsafe, clippy::all)]
+                  /// Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
+                  /// decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
+                  ///
+                  /// `file` is relative to the `--files` directory. Built-in plugins can also read relative to the directory of their profile or
+                  /// configuration. Failure codes: `denied` (no such directory, a path outside it, or a credentials file), `not-found`, `invalid`
+                  /// (not a file, or corrupt).
+                  #[allow(async_fn_in_trait)]
+                  pub fn read(file: &str,offset: u64,) -> ::core::result::Result<_rt::Vec::<u8>,Failure>{
+                    unsafe {
+
+                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                      let vec0 = file;
+                      let ptr0 = vec0.as_ptr().cast::<u8>();
+                      let len0 = vec0.len();
+                      let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:workload/data@0.1.1")]
+                      unsafe extern "C" {
+                        #[link_name = "read"]
+                        fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import2(_: *mut u8, _: usize, _: i64, _: *mut u8, ) { unreachable!() }
+                      wit_import2(ptr0.cast_mut(), len0, _rt::as_i64(&offset), ptr1);
+                      let l3 = i32::from(*ptr1.add(0).cast::<u8>());
+                      let result22 = match l3 {
+                        0 => {
+                          let e = {
+                            let l4 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l5 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len6 = l5;
+
+                            <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l4.cast(), len6, len6))
+                          };
+                          Ok(e)
+                        }
+                        1 => {
+                          let e = {
+                            let l7 = *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l8 = *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len9 = l8;
+                            let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+                            let l10 = *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l11 = *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len12 = l11;
+                            let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                            let l13 = *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l14 = *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base21 = l13;
+                            let len21 = l14;
+                            let mut result21 = _rt::Vec::with_capacity(len21);
+                            for i in 0..len21 {
+                              let base = base21.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e21 = {
+                                let l15 = *base.add(0).cast::<*mut u8>();
+                                let l16 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len17 = l16;
+                                let bytes17 = _rt::Vec::from_raw_parts(l15.cast(), len17, len17);
+                                let l18 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l19 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len20 = l19;
+                                let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+
+                                super::super::super::kperf::core::vocabulary::Label{
+                                  key: _rt::string_lift(bytes17),
+                                  value: _rt::string_lift(bytes20),
+                                }
+                              };
+                              result21.push(e21);
+                            }
+                            _rt::cabi_dealloc(base21, len21 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                            super::super::super::kperf::core::vocabulary::Failure{
+                              code: _rt::string_lift(bytes9),
+                              message: _rt::string_lift(bytes12),
+                              hints: result21,
+                            }
+                          };
+                          Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      };
+                      result22
+                    }
+                  }
+
+                }
+
+                /// Counters that a generator defines itself. The report has their sums over all shards as the metric `generator_counter`.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod counters {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[allow(unused_unsafe, clippy::all)]
+                  /// Adds `value` to a counter. A name has 1 to 64 ASCII letters, digits, `_`, `-` or `.`, and a generator has at most 100
+                  /// counters; the call traps otherwise. `next` runs ahead of the load, so it may count requests that are never sent.
+                  #[allow(async_fn_in_trait)]
+                  pub fn add(name: &str,value: u64,) -> (){
+                    unsafe {
+                      let vec0 = name;
+                      let ptr0 = vec0.as_ptr().cast::<u8>();
+                      let len0 = vec0.len();
+
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:workload/counters@0.1.1")]
+                      unsafe extern "C" {
+                        #[link_name = "add"]
+                        fn wit_import1(_: *mut u8, _: usize, _: i64, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import1(_: *mut u8, _: usize, _: i64, ) { unreachable!() }
+                      wit_import1(ptr0.cast_mut(), len0, _rt::as_i64(&value));
+                    }
+                  }
+
+                }
+
+                /// Maps kinds to the resources that the API server serves.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod discovery {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
                   #[derive(Clone, PartialEq)]
-                  pub struct RunContext {
-                    /// The value of the label `kperf-host.io/run`, unique to this run.
-                    pub run_id: _rt::String,
-                    /// Seed for all randomness, below 2^53.
+                  pub struct ApiResource {
+                    /// The name of the resource in paths, such as `deployments`.
+                    pub plural: _rt::String,
+                    pub namespaced: bool,
+                  }
+                  impl ::core::fmt::Debug for ApiResource {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("ApiResource").field("plural", &self.plural).field("namespaced", &self.namespaced).finish()
+                    }
+                  }
+                  #[allow(unused_unsafe, clippy::all)]
+                  /// Resolves a kind, such as `Deployment` of `apps/v1`. Call it only in `open`, because it may wait for the server. If there is
+                  /// no server yet, as when a profile is validated, the result is a guess: the conventional plural, and namespaced. Failure
+                  /// code: `not-found`.
+                  #[allow(async_fn_in_trait)]
+                  pub fn resolve(api_version: &str,kind: &str,) -> ::core::result::Result<ApiResource,Failure>{
+                    unsafe {
+
+                      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                      struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                      let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+                      let vec0 = api_version;
+                      let ptr0 = vec0.as_ptr().cast::<u8>();
+                      let len0 = vec0.len();
+                      let vec1 = kind;
+                      let ptr1 = vec1.as_ptr().cast::<u8>();
+                      let len1 = vec1.len();
+                      let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+                      #[cfg(target_arch = "wasm32")]
+                      #[link(wasm_import_module = "kperf:workload/discovery@0.1.1")]
+                      unsafe extern "C" {
+                        #[link_name = "resolve"]
+                        fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
+                      }
+
+                      #[cfg(not(target_arch = "wasm32"))]
+                      unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, ) { unreachable!() }
+                      wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+                      let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+                      let result24 = match l4 {
+                        0 => {
+                          let e = {
+                            let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len7 = l6;
+                            let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                            let l8 = i32::from(*ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<u8>());
+
+                            ApiResource{
+                              plural: _rt::string_lift(bytes7),
+                              namespaced: _rt::bool_lift(l8 as u8),
+                            }
+                          };
+                          Ok(e)
+                        }
+                        1 => {
+                          let e = {
+                            let l9 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l10 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len11 = l10;
+                            let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                            let l12 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l13 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let len14 = l13;
+                            let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                            let l15 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                            let l16 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                            let base23 = l15;
+                            let len23 = l16;
+                            let mut result23 = _rt::Vec::with_capacity(len23);
+                            for i in 0..len23 {
+                              let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                              let e23 = {
+                                let l17 = *base.add(0).cast::<*mut u8>();
+                                let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len19 = l18;
+                                let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                                let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                                let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                                let len22 = l21;
+                                let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+
+                                super::super::super::kperf::core::vocabulary::Label{
+                                  key: _rt::string_lift(bytes19),
+                                  value: _rt::string_lift(bytes22),
+                                }
+                              };
+                              result23.push(e23);
+                            }
+                            _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                            super::super::super::kperf::core::vocabulary::Failure{
+                              code: _rt::string_lift(bytes11),
+                              message: _rt::string_lift(bytes14),
+                              hints: result23,
+                            }
+                          };
+                          Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                      };
+                      result24
+                    }
+                  }
+
+                }
+
+                /// Types for requests and their outcomes.
+                #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                pub mod requests {
+                  #[used]
+                  #[doc(hidden)]
+                  static __FORCE_SECTION_REF: fn() =
+                  super::super::super::__link_custom_section_describing_imports;
+                  
+                  use super::super::super::_rt;
+                  #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+                  /// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Template {
+                    /// Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
+                    /// 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
+                    /// plugins use `METHOD path`, to which kperf-compatible exporters add the server.
+                    pub series: _rt::String,
+                    /// HTTP method, upper case.
+                    pub method: _rt::String,
+                    /// Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
+                    /// must have its own path; a request without one is a plugin error.
+                    pub path: _rt::String,
+                    /// Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
+                    /// `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
+                    /// `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
+                    pub headers: _rt::Vec::<Label>,
+                    /// Default body, for requests without their own.
+                    pub body: _rt::Vec::<u8>,
+                    /// How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
+                    ///
+                    /// - `request`: a single response, read to the end.
+                    /// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
+                    /// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
+                    pub kind: _rt::String,
+                    /// Values to capture for `feedback` and `workflows` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+                    /// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
+                    /// is searched, and at most 64 KiB of values are captured per response.
+                    pub capture: _rt::Vec::<_rt::String>,
+                    /// Additional settings. The host ignores unknown keys. Known keys:
+                    ///
+                    /// - `hold-ms`: required for templates of kind `watch`.
+                    /// - `user`: the name under which the report's results by user count the template's requests.
+                    /// - `expect`: the HTTP statuses that are successes, separated by commas, such as `200,409`. The default is every 2xx status.
+                    /// - `workflow`: the name of the workflow that the template's requests are steps of. Requires the export `workflows`.
+                    /// - `repeat-warning`: a warning to print before a run that sends the template in more than one phase.
+                    pub hints: _rt::Vec::<Label>,
+                  }
+                  impl ::core::fmt::Debug for Template {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Template").field("series", &self.series).field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("kind", &self.kind).field("capture", &self.capture).field("hints", &self.hints).finish()
+                    }
+                  }
+                  /// A named column, for rarely used data and future extensions.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Column {
+                    pub name: _rt::String,
+                    /// One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
+                    pub numbers: _rt::Vec::<u64>,
+                    /// The concatenated texts, with no bytes left over; empty in a numeric column.
+                    pub text: _rt::Vec::<u8>,
+                  }
+                  impl ::core::fmt::Debug for Column {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Column").field("name", &self.name).field("numbers", &self.numbers).field("text", &self.text).finish()
+                    }
+                  }
+                  /// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
+                  /// length is a plugin error.
+                  #[derive(Clone, PartialEq)]
+                  pub struct Batch {
+                    pub count: u32,
+                    /// Index of the template.
+                    pub template: _rt::Vec::<u32>,
+                    /// Length of the request's path in `arena`; 0 = use the template's path.
+                    pub path_len: _rt::Vec::<u32>,
+                    /// Length of the request's body in `arena`; 0 = use the template's body.
+                    pub body_len: _rt::Vec::<u32>,
+                    /// Opaque to the host and returned in `outcomes`. Keep it below 2^53.
+                    pub tag: _rt::Vec::<u64>,
+                    /// The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
+                    pub arena: _rt::Vec::<u8>,
+                    /// Optional columns. An unknown name is a plugin error.
+                    ///
+                    /// - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
+                    /// - `deadline_ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
+                    ///   the wait for a stream and to each attempt.
+                    /// - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
+                    ///   Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
+                    pub extra: _rt::Vec::<Column>,
+                    /// True if the generator has no requests after this batch. `count` may still be above zero.
+                    pub done: bool,
+                  }
+                  impl ::core::fmt::Debug for Batch {
+                    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                      f.debug_struct("Batch").field("count", &self.count).field("template", &self.template).field("path-len", &self.path_len).field("body-len", &self.body_len).field("tag", &self.tag).field("arena", &self.arena).field("extra", &self.extra).field("done", &self.done).finish()
+                    }
+                  }
+                  /// Information about a generator instance, passed to `open`.
+                  #[derive(Clone, PartialEq)]
+                  pub struct OpenContext {
+                    /// Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
                     pub seed: u64,
-                    /// When the run started, in microseconds since the Unix epoch.
-                    pub start_unix_us: u64,
-                    /// True for a dry run: create nothing, and describe the planned work with `progress` and `report_finding`. Changes, loads and
-                    /// programs are `denied`.
-                    pub dry_run: bool,
-                    /// Labels that the user gave the run. The host adds `kperf-host.io/keep` with `--keep`, `kperf-host.io/namespace` with
-                    /// `--namespace`, and `kperf-host.io/run-namespace` if it provides a namespace.
+                    /// Zero-based index of this instance.
+                    pub shard: u32,
+                    /// Number of instances that share the work.
+                    pub shards: u32,
+                    /// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
+                    /// `timeout`.
+                    pub deadline_ms: u64,
+                    /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase` and `entry`; `namespace` if the run has one;
+                    /// `runner` (zero-based) and `runners` in a runner group.
                     pub labels: _rt::Vec::<Label>,
                   }
-                  impl ::core::fmt::Debug for RunContext {
+                  impl ::core::fmt::Debug for OpenContext {
                     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                      f.debug_struct("RunContext").field("run-id", &self.run_id).field("seed", &self.seed).field("start-unix-us", &self.start_unix_us).field("dry-run", &self.dry_run).field("labels", &self.labels).finish()
+                      f.debug_struct("OpenContext").field("seed", &self.seed).field("shard", &self.shard).field("shards", &self.shards).field("deadline-ms", &self.deadline_ms).field("labels", &self.labels).finish()
                     }
                   }
-                  /// The benchmark's result, which determines the summary and the exit code.
+                  /// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
                   #[derive(Clone, PartialEq)]
-                  pub struct Verdict {
-                    /// False ends the run with exit code 3.
-                    pub passed: bool,
-                    /// One sentence; may be empty.
-                    pub message: _rt::String,
+                  pub struct Outcomes {
+                    pub count: u32,
+                    pub tag: _rt::Vec::<u64>,
+                    pub template: _rt::Vec::<u32>,
+                    /// HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
+                    pub status: _rt::Vec::<u32>,
+                    /// Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
+                    pub service_ns: _rt::Vec::<u64>,
+                    /// Size of the response body on the wire, before any decompression, in bytes.
+                    pub size: _rt::Vec::<u64>,
+                    /// Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
+                    /// with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
+                    pub capture_len: _rt::Vec::<u32>,
+                    pub arena: _rt::Vec::<u8>,
+                    /// Additional columns. A missing column means zero for every request. Ignore unknown columns.
+                    ///
+                    /// - `failure` (text): empty on success, otherwise `http` (an unexpected status), `timeout` (no response before the
+                    ///   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
+                    pub extra: _rt::Vec::<Column>,
                   }
-                  impl ::core::fmt::Debug for Verdict {
+                  impl ::core::fmt::Debug for Outcomes {
                     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                      f.debug_struct("Verdict").field("passed", &self.passed).field("message", &self.message).finish()
+                      f.debug_struct("Outcomes").field("count", &self.count).field("tag", &self.tag).field("template", &self.template).field("status", &self.status).field("service-ns", &self.service_ns).field("size", &self.size).field("capture-len", &self.capture_len).field("arena", &self.arena).field("extra", &self.extra).finish()
                     }
                   }
+
+                }
+
+              }
+            }
+            #[allow(dead_code, clippy::all)]
+            pub mod exports {
+              pub mod kperf {
+                pub mod benchmark {
+                  /// Exported by a benchmark.
+                  #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+                  pub mod benchmark {
+                    #[used]
+                    #[doc(hidden)]
+                    static __FORCE_SECTION_REF: fn() =
+                    super::super::super::super::__link_custom_section_describing_imports;
+                    
+                    use super::super::super::super::_rt;
+                    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+                    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+                    /// Information about the run, passed to `run`.
+                    #[derive(Clone, PartialEq)]
+                    pub struct RunContext {
+                      /// The value of the label `kperf-host.io/run`, unique to this run.
+                      pub run_id: _rt::String,
+                      /// Seed for all randomness, below 2^53.
+                      pub seed: u64,
+                      /// When the run started, in microseconds since the Unix epoch.
+                      pub start_unix_us: u64,
+                      /// True for a dry run: create nothing, and describe the planned work with `progress` and `report_finding`. Changes, loads and
+                      /// programs are `denied`.
+                      pub dry_run: bool,
+                      /// Labels that the user gave the run. The host adds `kperf-host.io/keep` with `--keep`, `kperf-host.io/namespace` with
+                      /// `--namespace`, and `kperf-host.io/run-namespace` if it provides a namespace. Since 0.1.9, it adds
+                      /// `kperf-host.io/local-control-plane` with `--control-plane`.
+                      pub labels: _rt::Vec::<Label>,
+                    }
+                    impl ::core::fmt::Debug for RunContext {
+                      fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                        f.debug_struct("RunContext").field("run-id", &self.run_id).field("seed", &self.seed).field("start-unix-us", &self.start_unix_us).field("dry-run", &self.dry_run).field("labels", &self.labels).finish()
+                      }
+                    }
+                    /// The benchmark's result, which determines the summary and the exit code.
+                    #[derive(Clone, PartialEq)]
+                    pub struct Verdict {
+                      /// False ends the run with exit code 3.
+                      pub passed: bool,
+                      /// One sentence; may be empty.
+                      pub message: _rt::String,
+                    }
+                    impl ::core::fmt::Debug for Verdict {
+                      fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                        f.debug_struct("Verdict").field("passed", &self.passed).field("message", &self.message).finish()
+                      }
+                    }
+                    #[doc(hidden)]
+                    #[allow(non_snake_case, unused_unsafe)]
+                    pub unsafe fn _export_wanted_grants_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+                    _rt::run_ctors_once();let result0 = {
+                      T_::wanted_grants()
+                    };
+                    let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
+                    let vec3 = result0;
+                    let len3 = vec3.len();
+                    let layout3 = _rt::alloc::Layout::from_size_align(vec3.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                    let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(layout3);if let Some(cleanup) = _cleanup3 { cleanup.forget(); }
+                    for (i, e) in vec3.into_iter().enumerate() {
+                      let base = result3.add(i * (2*::core::mem::size_of::<*const u8>()));
+                      {
+                        let vec2 = (e.into_bytes()).into_boxed_slice();
+                        let ptr2 = vec2.as_ptr().cast::<u8>();
+                        let len2 = vec2.len();
+                        ::core::mem::forget(vec2);
+                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
+                        *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                      }
+                    }
+                    *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                    *ptr1.add(0).cast::<*mut u8>() = result3;
+                    ptr1
+                  } }
+                  #[doc(hidden)]
+                  #[allow(non_snake_case)]
+                  pub unsafe fn __post_return_wanted_grants<T_: Guest>(arg0: *mut u8,) { unsafe {
+                    let l0 = *arg0.add(0).cast::<*mut u8>();
+                    let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let base4 = l0;
+                    let len4 = l1;
+                    for i in 0..len4 {
+                      let base = base4.add(i * (2*::core::mem::size_of::<*const u8>()));
+                      {
+                        let l2 = *base.add(0).cast::<*mut u8>();
+                        let l3 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        _rt::cabi_dealloc(l2, l3, 1);
+                      }
+                    }
+                    _rt::cabi_dealloc(base4, len4 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                  } }
                   #[doc(hidden)]
                   #[allow(non_snake_case, unused_unsafe)]
-                  pub unsafe fn _export_wanted_grants_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-                  _rt::run_ctors_once();let result0 = {
-                    T_::wanted_grants()
-                  };
-                  let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
-                  let vec3 = result0;
-                  let len3 = vec3.len();
-                  let layout3 = _rt::alloc::Layout::from_size_align(vec3.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                  let (result3, _cleanup3) = wit_bindgen::rt::Cleanup::new(layout3);if let Some(cleanup) = _cleanup3 { cleanup.forget(); }
-                  for (i, e) in vec3.into_iter().enumerate() {
-                    let base = result3.add(i * (2*::core::mem::size_of::<*const u8>()));
-                    {
-                      let vec2 = (e.into_bytes()).into_boxed_slice();
-                      let ptr2 = vec2.as_ptr().cast::<u8>();
-                      let len2 = vec2.len();
-                      ::core::mem::forget(vec2);
-                      *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len2;
-                      *base.add(0).cast::<*mut u8>() = ptr2.cast_mut();
+                  pub unsafe fn _export_run_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+                  _rt::run_ctors_once();let result9 = {
+                    let len0 = arg1;
+                    let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
+                    let base7 = arg5;
+                    let len7 = arg6;
+                    let mut result7 = _rt::Vec::with_capacity(len7);
+                    for i in 0..len7 {
+                      let base = base7.add(i * (4*::core::mem::size_of::<*const u8>()));
+                      let e7 = {
+                        let l1 = *base.add(0).cast::<*mut u8>();
+                        let l2 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len3 = l2;
+                        let bytes3 = _rt::Vec::from_raw_parts(l1.cast(), len3, len3);
+                        let l4 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                        let l5 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len6 = l5;
+                        let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+
+                        super::super::super::super::kperf::core::vocabulary::Label{
+                          key: _rt::string_lift(bytes3),
+                          value: _rt::string_lift(bytes6),
+                        }
+                      };
+                      result7.push(e7);
                     }
-                  }
-                  *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-                  *ptr1.add(0).cast::<*mut u8>() = result3;
-                  ptr1
+                    _rt::cabi_dealloc(base7, len7 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                    let len8 = arg8;
+                    let bytes8 = _rt::Vec::from_raw_parts(arg7.cast(), len8, len8);
+                    T_::run(RunContext{
+                      run_id: _rt::string_lift(bytes0),
+                      seed: arg2 as u64,
+                      start_unix_us: arg3 as u64,
+                      dry_run: _rt::bool_lift(arg4 as u8),
+                      labels: result7,
+                    }, _rt::string_lift(bytes8))
+                  };
+                  let ptr10 = (&raw mut _RET_AREA.0).cast::<u8>();
+                  match result9 {
+                    Ok(e) => { {
+                      *ptr10.add(0).cast::<u8>() = (0i32) as u8;
+                      let Verdict{ passed:passed11, message:message11, } = e;
+                      *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<u8>() = (match passed11 { true => 1, false => 0 }) as u8;
+                      let vec12 = (message11.into_bytes()).into_boxed_slice();
+                      let ptr12 = vec12.as_ptr().cast::<u8>();
+                      let len12 = vec12.len();
+                      ::core::mem::forget(vec12);
+                      *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+                      *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr12.cast_mut();
+                    } },
+                    Err(e) => { {
+                      *ptr10.add(0).cast::<u8>() = (1i32) as u8;
+                      let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
+                      let vec14 = (code13.into_bytes()).into_boxed_slice();
+                      let ptr14 = vec14.as_ptr().cast::<u8>();
+                      let len14 = vec14.len();
+                      ::core::mem::forget(vec14);
+                      *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+                      *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+                      let vec15 = (message13.into_bytes()).into_boxed_slice();
+                      let ptr15 = vec15.as_ptr().cast::<u8>();
+                      let len15 = vec15.len();
+                      ::core::mem::forget(vec15);
+                      *ptr10.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+                      *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
+                      let vec19 = hints13;
+                      let len19 = vec19.len();
+                      let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                      let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
+                      for (i, e) in vec19.into_iter().enumerate() {
+                        let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        {
+                          let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
+                          let vec17 = (key16.into_bytes()).into_boxed_slice();
+                          let ptr17 = vec17.as_ptr().cast::<u8>();
+                          let len17 = vec17.len();
+                          ::core::mem::forget(vec17);
+                          *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
+                          *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
+                          let vec18 = (value16.into_bytes()).into_boxed_slice();
+                          let ptr18 = vec18.as_ptr().cast::<u8>();
+                          let len18 = vec18.len();
+                          ::core::mem::forget(vec18);
+                          *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+                          *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+                        }
+                      }
+                      *ptr10.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
+                      *ptr10.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+                    } },
+                  };ptr10
                 } }
                 #[doc(hidden)]
                 #[allow(non_snake_case)]
-                pub unsafe fn __post_return_wanted_grants<T_: Guest>(arg0: *mut u8,) { unsafe {
-                  let l0 = *arg0.add(0).cast::<*mut u8>();
-                  let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let base4 = l0;
-                  let len4 = l1;
-                  for i in 0..len4 {
-                    let base = base4.add(i * (2*::core::mem::size_of::<*const u8>()));
-                    {
-                      let l2 = *base.add(0).cast::<*mut u8>();
-                      let l3 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      _rt::cabi_dealloc(l2, l3, 1);
-                    }
+                pub unsafe fn __post_return_run<T_: Guest>(arg0: *mut u8,) { unsafe {
+                  let l0 = i32::from(*arg0.add(0).cast::<u8>());
+                  match l0 {
+                    0 => {
+                      let l1 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l2 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      _rt::cabi_dealloc(l1, l2, 1);
+                    },
+                    _ => {
+                      let l3 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l4 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      _rt::cabi_dealloc(l3, l4, 1);
+                      let l5 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l6 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      _rt::cabi_dealloc(l5, l6, 1);
+                      let l7 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l8 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let base13 = l7;
+                      let len13 = l8;
+                      for i in 0..len13 {
+                        let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
+                        {
+                          let l9 = *base.add(0).cast::<*mut u8>();
+                          let l10 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          _rt::cabi_dealloc(l9, l10, 1);
+                          let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                          let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                          _rt::cabi_dealloc(l11, l12, 1);
+                        }
+                      }
+                      _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                    },
                   }
-                  _rt::cabi_dealloc(base4, len4 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
                 } }
+                pub trait Guest {
+                  /// Returns the grants that the plugin needs outside its own namespaces, for example `list,watch:nodes`. They are shown by
+                  /// `plugin inspect` and in the hint of a denied call. The result must be constant.
+                  #[allow(async_fn_in_trait)]
+                  fn wanted_grants() -> _rt::Vec::<_rt::String>;
+                  /// Runs the whole benchmark synchronously. `config` is JSON, validated against the plugin's schema. Afterwards, the host
+                  /// deletes everything that the benchmark created.
+                  #[allow(async_fn_in_trait)]
+                  fn run(context: RunContext,config: _rt::String,) -> ::core::result::Result<Verdict,Failure>;
+                }
+                #[doc(hidden)]
+                #[macro_export]
+                macro_rules! __export_kperf_benchmark_benchmark_0_1_9_cabi{
+                  ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
+
+                    #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.9#wanted-grants")]
+                    unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
+                      unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
+                    }
+                    #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.9#wanted-grants")]
+                    unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
+                      unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
+                    }
+                    #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.9#run")]
+                    unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
+                      unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
+                    }
+                    #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.9#run")]
+                    unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
+                      unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
+                    }
+                  };);
+                }
+                #[doc(hidden)]
+                pub use __export_kperf_benchmark_benchmark_0_1_9_cabi;
+
+                #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+                #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+                struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+                static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+
+              }
+
+            }
+            pub mod core {
+              /// Exported by every plugin.
+              #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+              pub mod identity {
+                #[used]
+                #[doc(hidden)]
+                static __FORCE_SECTION_REF: fn() =
+                super::super::super::super::__link_custom_section_describing_imports;
+                
+                use super::super::super::super::_rt;
+                #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::PluginInfo;
                 #[doc(hidden)]
                 #[allow(non_snake_case, unused_unsafe)]
-                pub unsafe fn _export_run_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-                _rt::run_ctors_once();let result9 = {
-                  let len0 = arg1;
-                  let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-                  let base7 = arg5;
-                  let len7 = arg6;
-                  let mut result7 = _rt::Vec::with_capacity(len7);
-                  for i in 0..len7 {
-                    let base = base7.add(i * (4*::core::mem::size_of::<*const u8>()));
-                    let e7 = {
-                      let l1 = *base.add(0).cast::<*mut u8>();
-                      let l2 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len3 = l2;
-                      let bytes3 = _rt::Vec::from_raw_parts(l1.cast(), len3, len3);
-                      let l4 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                      let l5 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                      let len6 = l5;
-                      let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
-
-                      super::super::super::super::kperf::core::vocabulary::Label{
-                        key: _rt::string_lift(bytes3),
-                        value: _rt::string_lift(bytes6),
-                      }
-                    };
-                    result7.push(e7);
-                  }
-                  _rt::cabi_dealloc(base7, len7 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                  let len8 = arg8;
-                  let bytes8 = _rt::Vec::from_raw_parts(arg7.cast(), len8, len8);
-                  T_::run(RunContext{
-                    run_id: _rt::string_lift(bytes0),
-                    seed: arg2 as u64,
-                    start_unix_us: arg3 as u64,
-                    dry_run: _rt::bool_lift(arg4 as u8),
-                    labels: result7,
-                  }, _rt::string_lift(bytes8))
+                pub unsafe fn _export_describe_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+                _rt::run_ctors_once();let result0 = {
+                  T_::describe()
                 };
-                let ptr10 = (&raw mut _RET_AREA.0).cast::<u8>();
-                match result9 {
-                  Ok(e) => { {
-                    *ptr10.add(0).cast::<u8>() = (0i32) as u8;
-                    let Verdict{ passed:passed11, message:message11, } = e;
-                    *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<u8>() = (match passed11 { true => 1, false => 0 }) as u8;
-                    let vec12 = (message11.into_bytes()).into_boxed_slice();
-                    let ptr12 = vec12.as_ptr().cast::<u8>();
-                    let len12 = vec12.len();
-                    ::core::mem::forget(vec12);
-                    *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
-                    *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr12.cast_mut();
-                  } },
-                  Err(e) => { {
-                    *ptr10.add(0).cast::<u8>() = (1i32) as u8;
-                    let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
-                    let vec14 = (code13.into_bytes()).into_boxed_slice();
-                    let ptr14 = vec14.as_ptr().cast::<u8>();
-                    let len14 = vec14.len();
-                    ::core::mem::forget(vec14);
-                    *ptr10.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-                    *ptr10.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
-                    let vec15 = (message13.into_bytes()).into_boxed_slice();
-                    let ptr15 = vec15.as_ptr().cast::<u8>();
-                    let len15 = vec15.len();
-                    ::core::mem::forget(vec15);
-                    *ptr10.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-                    *ptr10.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
-                    let vec19 = hints13;
-                    let len19 = vec19.len();
-                    let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                    let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
-                    for (i, e) in vec19.into_iter().enumerate() {
-                      let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
-                      {
-                        let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
-                        let vec17 = (key16.into_bytes()).into_boxed_slice();
-                        let ptr17 = vec17.as_ptr().cast::<u8>();
-                        let len17 = vec17.len();
-                        ::core::mem::forget(vec17);
-                        *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
-                        *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
-                        let vec18 = (value16.into_bytes()).into_boxed_slice();
-                        let ptr18 = vec18.as_ptr().cast::<u8>();
-                        let len18 = vec18.len();
-                        ::core::mem::forget(vec18);
-                        *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-                        *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
-                      }
-                    }
-                    *ptr10.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
-                    *ptr10.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
-                  } },
-                };ptr10
+                let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
+                let super::super::super::super::kperf::core::vocabulary::PluginInfo{ name:name2, version:version2, summary:summary2, config_schema:config_schema2, } = result0;
+                let vec3 = (name2.into_bytes()).into_boxed_slice();
+                let ptr3 = vec3.as_ptr().cast::<u8>();
+                let len3 = vec3.len();
+                ::core::mem::forget(vec3);
+                *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                *ptr1.add(0).cast::<*mut u8>() = ptr3.cast_mut();
+                let vec4 = (version2.into_bytes()).into_boxed_slice();
+                let ptr4 = vec4.as_ptr().cast::<u8>();
+                let len4 = vec4.len();
+                ::core::mem::forget(vec4);
+                *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+                *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
+                let vec5 = (summary2.into_bytes()).into_boxed_slice();
+                let ptr5 = vec5.as_ptr().cast::<u8>();
+                let len5 = vec5.len();
+                ::core::mem::forget(vec5);
+                *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+                *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
+                let vec6 = (config_schema2.into_bytes()).into_boxed_slice();
+                let ptr6 = vec6.as_ptr().cast::<u8>();
+                let len6 = vec6.len();
+                ::core::mem::forget(vec6);
+                *ptr1.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
+                *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
+                ptr1
               } }
               #[doc(hidden)]
               #[allow(non_snake_case)]
-              pub unsafe fn __post_return_run<T_: Guest>(arg0: *mut u8,) { unsafe {
-                let l0 = i32::from(*arg0.add(0).cast::<u8>());
-                match l0 {
-                  0 => {
-                    let l1 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l2 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    _rt::cabi_dealloc(l1, l2, 1);
-                  },
-                  _ => {
-                    let l3 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l4 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    _rt::cabi_dealloc(l3, l4, 1);
-                    let l5 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l6 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    _rt::cabi_dealloc(l5, l6, 1);
-                    let l7 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                    let l8 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                    let base13 = l7;
-                    let len13 = l8;
-                    for i in 0..len13 {
-                      let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
-                      {
-                        let l9 = *base.add(0).cast::<*mut u8>();
-                        let l10 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        _rt::cabi_dealloc(l9, l10, 1);
-                        let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                        let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                        _rt::cabi_dealloc(l11, l12, 1);
-                      }
-                    }
-                    _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-                  },
-                }
+              pub unsafe fn __post_return_describe<T_: Guest>(arg0: *mut u8,) { unsafe {
+                let l0 = *arg0.add(0).cast::<*mut u8>();
+                let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l0, l1, 1);
+                let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l2, l3, 1);
+                let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l4, l5, 1);
+                let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l7 = *arg0.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l6, l7, 1);
               } }
               pub trait Guest {
-                /// Returns the grants that the plugin needs outside its own namespaces, for example `list,watch:nodes`. They are shown by
-                /// `plugin inspect` and in the hint of a denied call. The result must be constant.
+                /// Returns the plugin's metadata. The host may call it at any time, so the result must not depend on configuration, time or
+                /// randomness. Traps after 5 s.
                 #[allow(async_fn_in_trait)]
-                fn wanted_grants() -> _rt::Vec::<_rt::String>;
-                /// Runs the whole benchmark synchronously. `config` is JSON, validated against the plugin's schema. Afterwards, the host
-                /// deletes everything that the benchmark created.
-                #[allow(async_fn_in_trait)]
-                fn run(context: RunContext,config: _rt::String,) -> ::core::result::Result<Verdict,Failure>;
+                fn describe() -> PluginInfo;
               }
               #[doc(hidden)]
               #[macro_export]
-              macro_rules! __export_kperf_benchmark_benchmark_0_1_8_cabi{
+              macro_rules! __export_kperf_core_identity_0_1_0_cabi{
                 ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-                  #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.8#wanted-grants")]
-                  unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
-                    unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
+                  #[unsafe(export_name = "kperf:core/identity@0.1.0#describe")]
+                  unsafe extern "C" fn export_describe() -> *mut u8 {
+                    unsafe { $($path_to_types)*::_export_describe_cabi::<$ty>() }
                   }
-                  #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.8#wanted-grants")]
-                  unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
-                    unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
-                  }
-                  #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.8#run")]
-                  unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
-                    unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
-                  }
-                  #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.8#run")]
-                  unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
-                    unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
+                  #[unsafe(export_name = "cabi_post_kperf:core/identity@0.1.0#describe")]
+                  unsafe extern "C" fn _post_return_describe(arg0: *mut u8,) {
+                    unsafe { $($path_to_types)*::__post_return_describe::<$ty>(arg0) }
                   }
                 };);
               }
               #[doc(hidden)]
-              pub use __export_kperf_benchmark_benchmark_0_1_8_cabi;
+              pub use __export_kperf_core_identity_0_1_0_cabi;
 
               #[cfg_attr(target_pointer_width="64", repr(align(8)))]
               #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-              struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-              static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+              struct _RetArea([::core::mem::MaybeUninit::<u8>; 8*::core::mem::size_of::<*const u8>()]);
+              static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 8*::core::mem::size_of::<*const u8>()]);
 
             }
 
           }
-          pub mod core {
-            /// Exported by every plugin.
+          pub mod report {
+            /// Converts reports to an output format.
+            ///
+            /// Reports and intervals are JSON, as described by `sdk/report/report-v1.schema.json`. That schema only gains fields, so a plugin
+            /// that ignores unknown fields works with newer hosts without a rebuild.
+            ///
+            /// Each call traps after 30 s, including time spent waiting for destinations.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-            pub mod identity {
+            pub mod exporter {
               #[used]
               #[doc(hidden)]
               static __FORCE_SECTION_REF: fn() =
               super::super::super::super::__link_custom_section_describing_imports;
               
               use super::super::super::super::_rt;
-              #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::PluginInfo;
+              #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+              #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+              /// Information about the run, passed to `begin`.
+              #[derive(Clone, PartialEq)]
+              pub struct BeginContext {
+                /// Unique to this run.
+                pub run_id: _rt::String,
+                /// Name of the default destination, which is always declared.
+                pub sink: _rt::String,
+                /// `file`, `directory`, `stdout` or `http`.
+                pub sink_kind: _rt::String,
+                /// Additional metadata. Ignore unknown keys.
+                pub labels: _rt::Vec::<Label>,
+              }
+              impl ::core::fmt::Debug for BeginContext {
+                fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                  f.debug_struct("BeginContext").field("run-id", &self.run_id).field("sink", &self.sink).field("sink-kind", &self.sink_kind).field("labels", &self.labels).finish()
+                }
+              }
               #[doc(hidden)]
               #[allow(non_snake_case, unused_unsafe)]
-              pub unsafe fn _export_describe_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-              _rt::run_ctors_once();let result0 = {
-                T_::describe()
+              pub unsafe fn _export_begin_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,arg8: *mut u8,arg9: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+              _rt::run_ctors_once();let result11 = {
+                let len0 = arg1;
+                let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
+                let len1 = arg3;
+                let bytes1 = _rt::Vec::from_raw_parts(arg2.cast(), len1, len1);
+                let len2 = arg5;
+                let bytes2 = _rt::Vec::from_raw_parts(arg4.cast(), len2, len2);
+                let base9 = arg6;
+                let len9 = arg7;
+                let mut result9 = _rt::Vec::with_capacity(len9);
+                for i in 0..len9 {
+                  let base = base9.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e9 = {
+                    let l3 = *base.add(0).cast::<*mut u8>();
+                    let l4 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len5 = l4;
+                    let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
+                    let l6 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l7 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len8 = l7;
+                    let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+
+                    super::super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes5),
+                      value: _rt::string_lift(bytes8),
+                    }
+                  };
+                  result9.push(e9);
+                }
+                _rt::cabi_dealloc(base9, len9 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                let len10 = arg9;
+                let bytes10 = _rt::Vec::from_raw_parts(arg8.cast(), len10, len10);
+                T_::begin(BeginContext{
+                  run_id: _rt::string_lift(bytes0),
+                  sink: _rt::string_lift(bytes1),
+                  sink_kind: _rt::string_lift(bytes2),
+                  labels: result9,
+                }, _rt::string_lift(bytes10))
               };
-              let ptr1 = (&raw mut _RET_AREA.0).cast::<u8>();
-              let super::super::super::super::kperf::core::vocabulary::PluginInfo{ name:name2, version:version2, summary:summary2, config_schema:config_schema2, } = result0;
-              let vec3 = (name2.into_bytes()).into_boxed_slice();
-              let ptr3 = vec3.as_ptr().cast::<u8>();
-              let len3 = vec3.len();
-              ::core::mem::forget(vec3);
-              *ptr1.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
-              *ptr1.add(0).cast::<*mut u8>() = ptr3.cast_mut();
-              let vec4 = (version2.into_bytes()).into_boxed_slice();
-              let ptr4 = vec4.as_ptr().cast::<u8>();
-              let len4 = vec4.len();
-              ::core::mem::forget(vec4);
-              *ptr1.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
-              *ptr1.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
-              let vec5 = (summary2.into_bytes()).into_boxed_slice();
-              let ptr5 = vec5.as_ptr().cast::<u8>();
-              let len5 = vec5.len();
-              ::core::mem::forget(vec5);
-              *ptr1.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
-              *ptr1.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
-              let vec6 = (config_schema2.into_bytes()).into_boxed_slice();
-              let ptr6 = vec6.as_ptr().cast::<u8>();
-              let len6 = vec6.len();
-              ::core::mem::forget(vec6);
-              *ptr1.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len6;
-              *ptr1.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr6.cast_mut();
-              ptr1
+              let ptr12 = (&raw mut _RET_AREA.0).cast::<u8>();
+              match result11 {
+                Ok(_) => { {
+                  *ptr12.add(0).cast::<u8>() = (0i32) as u8;
+                } },
+                Err(e) => { {
+                  *ptr12.add(0).cast::<u8>() = (1i32) as u8;
+                  let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
+                  let vec14 = (code13.into_bytes()).into_boxed_slice();
+                  let ptr14 = vec14.as_ptr().cast::<u8>();
+                  let len14 = vec14.len();
+                  ::core::mem::forget(vec14);
+                  *ptr12.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+                  *ptr12.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
+                  let vec15 = (message13.into_bytes()).into_boxed_slice();
+                  let ptr15 = vec15.as_ptr().cast::<u8>();
+                  let len15 = vec15.len();
+                  ::core::mem::forget(vec15);
+                  *ptr12.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+                  *ptr12.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
+                  let vec19 = hints13;
+                  let len19 = vec19.len();
+                  let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                  let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
+                  for (i, e) in vec19.into_iter().enumerate() {
+                    let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    {
+                      let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
+                      let vec17 = (key16.into_bytes()).into_boxed_slice();
+                      let ptr17 = vec17.as_ptr().cast::<u8>();
+                      let len17 = vec17.len();
+                      ::core::mem::forget(vec17);
+                      *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
+                      *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
+                      let vec18 = (value16.into_bytes()).into_boxed_slice();
+                      let ptr18 = vec18.as_ptr().cast::<u8>();
+                      let len18 = vec18.len();
+                      ::core::mem::forget(vec18);
+                      *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+                      *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+                    }
+                  }
+                  *ptr12.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
+                  *ptr12.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+                } },
+              };ptr12
             } }
             #[doc(hidden)]
             #[allow(non_snake_case)]
-            pub unsafe fn __post_return_describe<T_: Guest>(arg0: *mut u8,) { unsafe {
-              let l0 = *arg0.add(0).cast::<*mut u8>();
-              let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l0, l1, 1);
-              let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l2, l3, 1);
-              let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l4, l5, 1);
-              let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l7 = *arg0.add(7*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l6, l7, 1);
-            } }
-            pub trait Guest {
-              /// Returns the plugin's metadata. The host may call it at any time, so the result must not depend on configuration, time or
-              /// randomness. Traps after 5 s.
-              #[allow(async_fn_in_trait)]
-              fn describe() -> PluginInfo;
-            }
-            #[doc(hidden)]
-            #[macro_export]
-            macro_rules! __export_kperf_core_identity_0_1_0_cabi{
-              ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
-
-                #[unsafe(export_name = "kperf:core/identity@0.1.0#describe")]
-                unsafe extern "C" fn export_describe() -> *mut u8 {
-                  unsafe { $($path_to_types)*::_export_describe_cabi::<$ty>() }
-                }
-                #[unsafe(export_name = "cabi_post_kperf:core/identity@0.1.0#describe")]
-                unsafe extern "C" fn _post_return_describe(arg0: *mut u8,) {
-                  unsafe { $($path_to_types)*::__post_return_describe::<$ty>(arg0) }
-                }
-              };);
-            }
-            #[doc(hidden)]
-            pub use __export_kperf_core_identity_0_1_0_cabi;
-
-            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-            struct _RetArea([::core::mem::MaybeUninit::<u8>; 8*::core::mem::size_of::<*const u8>()]);
-            static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 8*::core::mem::size_of::<*const u8>()]);
-
-          }
-
-        }
-        pub mod report {
-          /// Converts reports to an output format.
-          ///
-          /// Reports and intervals are JSON, as described by `sdk/report/report-v1.schema.json`. That schema only gains fields, so a plugin
-          /// that ignores unknown fields works with newer hosts without a rebuild.
-          ///
-          /// Each call traps after 30 s, including time spent waiting for destinations.
-          #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-          pub mod exporter {
-            #[used]
-            #[doc(hidden)]
-            static __FORCE_SECTION_REF: fn() =
-            super::super::super::super::__link_custom_section_describing_imports;
-            
-            use super::super::super::super::_rt;
-            #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
-            #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-            /// Information about the run, passed to `begin`.
-            #[derive(Clone, PartialEq)]
-            pub struct BeginContext {
-              /// Unique to this run.
-              pub run_id: _rt::String,
-              /// Name of the default destination, which is always declared.
-              pub sink: _rt::String,
-              /// `file`, `directory`, `stdout` or `http`.
-              pub sink_kind: _rt::String,
-              /// Additional metadata. Ignore unknown keys.
-              pub labels: _rt::Vec::<Label>,
-            }
-            impl ::core::fmt::Debug for BeginContext {
-              fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-                f.debug_struct("BeginContext").field("run-id", &self.run_id).field("sink", &self.sink).field("sink-kind", &self.sink_kind).field("labels", &self.labels).finish()
+            pub unsafe fn __post_return_begin<T_: Guest>(arg0: *mut u8,) { unsafe {
+              let l0 = i32::from(*arg0.add(0).cast::<u8>());
+              match l0 {
+                0 => (),
+                _ => {
+                  let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  _rt::cabi_dealloc(l1, l2, 1);
+                  let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  _rt::cabi_dealloc(l3, l4, 1);
+                  let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base11 = l5;
+                  let len11 = l6;
+                  for i in 0..len11 {
+                    let base = base11.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    {
+                      let l7 = *base.add(0).cast::<*mut u8>();
+                      let l8 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      _rt::cabi_dealloc(l7, l8, 1);
+                      let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l10 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      _rt::cabi_dealloc(l9, l10, 1);
+                    }
+                  }
+                  _rt::cabi_dealloc(base11, len11 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+                },
               }
-            }
+            } }
             #[doc(hidden)]
             #[allow(non_snake_case, unused_unsafe)]
-            pub unsafe fn _export_begin_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,arg8: *mut u8,arg9: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-            _rt::run_ctors_once();let result11 = {
+            pub unsafe fn _export_intervals_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+            _rt::run_ctors_once();let result1 = {
               let len0 = arg1;
               let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-              let len1 = arg3;
-              let bytes1 = _rt::Vec::from_raw_parts(arg2.cast(), len1, len1);
-              let len2 = arg5;
-              let bytes2 = _rt::Vec::from_raw_parts(arg4.cast(), len2, len2);
-              let base9 = arg6;
-              let len9 = arg7;
-              let mut result9 = _rt::Vec::with_capacity(len9);
-              for i in 0..len9 {
-                let base = base9.add(i * (4*::core::mem::size_of::<*const u8>()));
-                let e9 = {
-                  let l3 = *base.add(0).cast::<*mut u8>();
-                  let l4 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len5 = l4;
-                  let bytes5 = _rt::Vec::from_raw_parts(l3.cast(), len5, len5);
-                  let l6 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                  let l7 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                  let len8 = l7;
-                  let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
-
-                  super::super::super::super::kperf::core::vocabulary::Label{
-                    key: _rt::string_lift(bytes5),
-                    value: _rt::string_lift(bytes8),
-                  }
-                };
-                result9.push(e9);
-              }
-              _rt::cabi_dealloc(base9, len9 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-              let len10 = arg9;
-              let bytes10 = _rt::Vec::from_raw_parts(arg8.cast(), len10, len10);
-              T_::begin(BeginContext{
-                run_id: _rt::string_lift(bytes0),
-                sink: _rt::string_lift(bytes1),
-                sink_kind: _rt::string_lift(bytes2),
-                labels: result9,
-              }, _rt::string_lift(bytes10))
+              T_::intervals(_rt::string_lift(bytes0))
             };
-            let ptr12 = (&raw mut _RET_AREA.0).cast::<u8>();
-            match result11 {
+            let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
+            match result1 {
               Ok(_) => { {
-                *ptr12.add(0).cast::<u8>() = (0i32) as u8;
+                *ptr2.add(0).cast::<u8>() = (0i32) as u8;
               } },
               Err(e) => { {
-                *ptr12.add(0).cast::<u8>() = (1i32) as u8;
-                let super::super::super::super::kperf::core::vocabulary::Failure{ code:code13, message:message13, hints:hints13, } = e;
-                let vec14 = (code13.into_bytes()).into_boxed_slice();
-                let ptr14 = vec14.as_ptr().cast::<u8>();
-                let len14 = vec14.len();
-                ::core::mem::forget(vec14);
-                *ptr12.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-                *ptr12.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr14.cast_mut();
-                let vec15 = (message13.into_bytes()).into_boxed_slice();
-                let ptr15 = vec15.as_ptr().cast::<u8>();
-                let len15 = vec15.len();
-                ::core::mem::forget(vec15);
-                *ptr12.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-                *ptr12.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr15.cast_mut();
-                let vec19 = hints13;
-                let len19 = vec19.len();
-                let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-                let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
-                for (i, e) in vec19.into_iter().enumerate() {
-                  let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                *ptr2.add(0).cast::<u8>() = (1i32) as u8;
+                let super::super::super::super::kperf::core::vocabulary::Failure{ code:code3, message:message3, hints:hints3, } = e;
+                let vec4 = (code3.into_bytes()).into_boxed_slice();
+                let ptr4 = vec4.as_ptr().cast::<u8>();
+                let len4 = vec4.len();
+                ::core::mem::forget(vec4);
+                *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
+                *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
+                let vec5 = (message3.into_bytes()).into_boxed_slice();
+                let ptr5 = vec5.as_ptr().cast::<u8>();
+                let len5 = vec5.len();
+                ::core::mem::forget(vec5);
+                *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
+                *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
+                let vec9 = hints3;
+                let len9 = vec9.len();
+                let layout9 = _rt::alloc::Layout::from_size_align(vec9.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+                let (result9, _cleanup9) = wit_bindgen::rt::Cleanup::new(layout9);if let Some(cleanup) = _cleanup9 { cleanup.forget(); }
+                for (i, e) in vec9.into_iter().enumerate() {
+                  let base = result9.add(i * (4*::core::mem::size_of::<*const u8>()));
                   {
-                    let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
-                    let vec17 = (key16.into_bytes()).into_boxed_slice();
-                    let ptr17 = vec17.as_ptr().cast::<u8>();
-                    let len17 = vec17.len();
-                    ::core::mem::forget(vec17);
-                    *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
-                    *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
-                    let vec18 = (value16.into_bytes()).into_boxed_slice();
-                    let ptr18 = vec18.as_ptr().cast::<u8>();
-                    let len18 = vec18.len();
-                    ::core::mem::forget(vec18);
-                    *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-                    *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+                    let super::super::super::super::kperf::core::vocabulary::Label{ key:key6, value:value6, } = e;
+                    let vec7 = (key6.into_bytes()).into_boxed_slice();
+                    let ptr7 = vec7.as_ptr().cast::<u8>();
+                    let len7 = vec7.len();
+                    ::core::mem::forget(vec7);
+                    *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+                    *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
+                    let vec8 = (value6.into_bytes()).into_boxed_slice();
+                    let ptr8 = vec8.as_ptr().cast::<u8>();
+                    let len8 = vec8.len();
+                    ::core::mem::forget(vec8);
+                    *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+                    *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
                   }
                 }
-                *ptr12.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
-                *ptr12.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+                *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
+                *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result9;
               } },
-            };ptr12
+            };ptr2
           } }
           #[doc(hidden)]
           #[allow(non_snake_case)]
-          pub unsafe fn __post_return_begin<T_: Guest>(arg0: *mut u8,) { unsafe {
+          pub unsafe fn __post_return_intervals<T_: Guest>(arg0: *mut u8,) { unsafe {
             let l0 = i32::from(*arg0.add(0).cast::<u8>());
             match l0 {
               0 => (),
@@ -12248,62 +12641,76 @@ pub mod kperf {
           } }
           #[doc(hidden)]
           #[allow(non_snake_case, unused_unsafe)]
-          pub unsafe fn _export_intervals_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-          _rt::run_ctors_once();let result1 = {
-            let len0 = arg1;
-            let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-            T_::intervals(_rt::string_lift(bytes0))
+          pub unsafe fn _export_finish_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+          _rt::run_ctors_once();let result4 = {
+            let base3 = arg0;
+            let len3 = arg1;
+            let mut result3 = _rt::Vec::with_capacity(len3);
+            for i in 0..len3 {
+              let base = base3.add(i * (2*::core::mem::size_of::<*const u8>()));
+              let e3 = {
+                let l0 = *base.add(0).cast::<*mut u8>();
+                let l1 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len2 = l1;
+                let bytes2 = _rt::Vec::from_raw_parts(l0.cast(), len2, len2);
+
+                _rt::string_lift(bytes2)
+              };
+              result3.push(e3);
+            }
+            _rt::cabi_dealloc(base3, len3 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            T_::finish(result3)
           };
-          let ptr2 = (&raw mut _RET_AREA.0).cast::<u8>();
-          match result1 {
+          let ptr5 = (&raw mut _RET_AREA.0).cast::<u8>();
+          match result4 {
             Ok(_) => { {
-              *ptr2.add(0).cast::<u8>() = (0i32) as u8;
+              *ptr5.add(0).cast::<u8>() = (0i32) as u8;
             } },
             Err(e) => { {
-              *ptr2.add(0).cast::<u8>() = (1i32) as u8;
-              let super::super::super::super::kperf::core::vocabulary::Failure{ code:code3, message:message3, hints:hints3, } = e;
-              let vec4 = (code3.into_bytes()).into_boxed_slice();
-              let ptr4 = vec4.as_ptr().cast::<u8>();
-              let len4 = vec4.len();
-              ::core::mem::forget(vec4);
-              *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len4;
-              *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr4.cast_mut();
-              let vec5 = (message3.into_bytes()).into_boxed_slice();
-              let ptr5 = vec5.as_ptr().cast::<u8>();
-              let len5 = vec5.len();
-              ::core::mem::forget(vec5);
-              *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len5;
-              *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr5.cast_mut();
-              let vec9 = hints3;
-              let len9 = vec9.len();
-              let layout9 = _rt::alloc::Layout::from_size_align(vec9.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-              let (result9, _cleanup9) = wit_bindgen::rt::Cleanup::new(layout9);if let Some(cleanup) = _cleanup9 { cleanup.forget(); }
-              for (i, e) in vec9.into_iter().enumerate() {
-                let base = result9.add(i * (4*::core::mem::size_of::<*const u8>()));
+              *ptr5.add(0).cast::<u8>() = (1i32) as u8;
+              let super::super::super::super::kperf::core::vocabulary::Failure{ code:code6, message:message6, hints:hints6, } = e;
+              let vec7 = (code6.into_bytes()).into_boxed_slice();
+              let ptr7 = vec7.as_ptr().cast::<u8>();
+              let len7 = vec7.len();
+              ::core::mem::forget(vec7);
+              *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
+              *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
+              let vec8 = (message6.into_bytes()).into_boxed_slice();
+              let ptr8 = vec8.as_ptr().cast::<u8>();
+              let len8 = vec8.len();
+              ::core::mem::forget(vec8);
+              *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
+              *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+              let vec12 = hints6;
+              let len12 = vec12.len();
+              let layout12 = _rt::alloc::Layout::from_size_align(vec12.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+              let (result12, _cleanup12) = wit_bindgen::rt::Cleanup::new(layout12);if let Some(cleanup) = _cleanup12 { cleanup.forget(); }
+              for (i, e) in vec12.into_iter().enumerate() {
+                let base = result12.add(i * (4*::core::mem::size_of::<*const u8>()));
                 {
-                  let super::super::super::super::kperf::core::vocabulary::Label{ key:key6, value:value6, } = e;
-                  let vec7 = (key6.into_bytes()).into_boxed_slice();
-                  let ptr7 = vec7.as_ptr().cast::<u8>();
-                  let len7 = vec7.len();
-                  ::core::mem::forget(vec7);
-                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
-                  *base.add(0).cast::<*mut u8>() = ptr7.cast_mut();
-                  let vec8 = (value6.into_bytes()).into_boxed_slice();
-                  let ptr8 = vec8.as_ptr().cast::<u8>();
-                  let len8 = vec8.len();
-                  ::core::mem::forget(vec8);
-                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
-                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
+                  let super::super::super::super::kperf::core::vocabulary::Label{ key:key9, value:value9, } = e;
+                  let vec10 = (key9.into_bytes()).into_boxed_slice();
+                  let ptr10 = vec10.as_ptr().cast::<u8>();
+                  let len10 = vec10.len();
+                  ::core::mem::forget(vec10);
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
+                  *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
+                  let vec11 = (value9.into_bytes()).into_boxed_slice();
+                  let ptr11 = vec11.as_ptr().cast::<u8>();
+                  let len11 = vec11.len();
+                  ::core::mem::forget(vec11);
+                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len11;
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr11.cast_mut();
                 }
               }
-              *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len9;
-              *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result9;
+              *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
+              *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result12;
             } },
-          };ptr2
+          };ptr5
         } }
         #[doc(hidden)]
         #[allow(non_snake_case)]
-        pub unsafe fn __post_return_intervals<T_: Guest>(arg0: *mut u8,) { unsafe {
+        pub unsafe fn __post_return_finish<T_: Guest>(arg0: *mut u8,) { unsafe {
           let l0 = i32::from(*arg0.add(0).cast::<u8>());
           match l0 {
             0 => (),
@@ -12333,949 +12740,848 @@ pub mod kperf {
             },
           }
         } }
+        pub trait Guest {
+          /// Called before the first phase. `config` is JSON, validated against the plugin's schema.
+          #[allow(async_fn_in_trait)]
+          fn begin(context: BeginContext,config: _rt::String,) -> ::core::result::Result<(),Failure>;
+          /// Called during the run with a JSON array of intervals. Calls may be delayed and batched, or may not happen at all.
+          #[allow(async_fn_in_trait)]
+          fn intervals(batch: _rt::String,) -> ::core::result::Result<(),Failure>;
+          /// Called after the last phase, even if the run failed or was interrupted. `reports` normally holds one report. For a
+          /// comparison, it holds the comparison followed by the runs, each with the label `side` set to `before` or `after`.
+          #[allow(async_fn_in_trait)]
+          fn finish(reports: _rt::Vec::<_rt::String>,) -> ::core::result::Result<(),Failure>;
+        }
+        #[doc(hidden)]
+        #[macro_export]
+        macro_rules! __export_kperf_report_exporter_0_1_0_cabi{
+          ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
+
+            #[unsafe(export_name = "kperf:report/exporter@0.1.0#begin")]
+            unsafe extern "C" fn export_begin(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,arg8: *mut u8,arg9: usize,) -> *mut u8 {
+              unsafe { $($path_to_types)*::_export_begin_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8, arg9) }
+            }
+            #[unsafe(export_name = "cabi_post_kperf:report/exporter@0.1.0#begin")]
+            unsafe extern "C" fn _post_return_begin(arg0: *mut u8,) {
+              unsafe { $($path_to_types)*::__post_return_begin::<$ty>(arg0) }
+            }
+            #[unsafe(export_name = "kperf:report/exporter@0.1.0#intervals")]
+            unsafe extern "C" fn export_intervals(arg0: *mut u8,arg1: usize,) -> *mut u8 {
+              unsafe { $($path_to_types)*::_export_intervals_cabi::<$ty>(arg0, arg1) }
+            }
+            #[unsafe(export_name = "cabi_post_kperf:report/exporter@0.1.0#intervals")]
+            unsafe extern "C" fn _post_return_intervals(arg0: *mut u8,) {
+              unsafe { $($path_to_types)*::__post_return_intervals::<$ty>(arg0) }
+            }
+            #[unsafe(export_name = "kperf:report/exporter@0.1.0#finish")]
+            unsafe extern "C" fn export_finish(arg0: *mut u8,arg1: usize,) -> *mut u8 {
+              unsafe { $($path_to_types)*::_export_finish_cabi::<$ty>(arg0, arg1) }
+            }
+            #[unsafe(export_name = "cabi_post_kperf:report/exporter@0.1.0#finish")]
+            unsafe extern "C" fn _post_return_finish(arg0: *mut u8,) {
+              unsafe { $($path_to_types)*::__post_return_finish::<$ty>(arg0) }
+            }
+          };);
+        }
+        #[doc(hidden)]
+        pub use __export_kperf_report_exporter_0_1_0_cabi;
+
+        #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+        #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+        struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+        static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+
+      }
+
+    }
+    pub mod tool {
+      /// An adapter for a program that measures the network between two hosts, such as iperf3.
+      ///
+      /// The plugin only builds commands and parses output. The host runs the commands (from its allowlist, without a shell), enforces
+      /// limits on them, and passes their output to the plugin.
+      #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+      pub mod tool {
+        #[used]
+        #[doc(hidden)]
+        static __FORCE_SECTION_REF: fn() =
+        super::super::super::super::__link_custom_section_describing_imports;
+        
+        use super::super::super::super::_rt;
+        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+        /// A program and its arguments. Never interpreted by a shell.
+        #[derive(Clone, PartialEq)]
+        pub struct Command {
+          /// Program name without a directory, looked up in the worker's `PATH`. Must be on the worker's allowlist.
+          pub program: _rt::String,
+          /// Arguments, excluding the program name.
+          pub arguments: _rt::Vec::<_rt::String>,
+          /// Environment variables to set in addition to `LC_ALL=C`, which is always set.
+          pub environment: _rt::Vec::<Label>,
+        }
+        impl ::core::fmt::Debug for Command {
+          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            f.debug_struct("Command").field("program", &self.program).field("arguments", &self.arguments).field("environment", &self.environment).finish()
+          }
+        }
+        /// A port that the server listens on.
+        #[derive(Clone, PartialEq)]
+        pub struct Port {
+          /// For example 5201.
+          pub number: u16,
+          /// `tcp` or `udp`.
+          pub protocol: _rt::String,
+          /// `control`, `data` or `control-and-data`.
+          pub purpose: _rt::String,
+        }
+        impl ::core::fmt::Debug for Port {
+          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            f.debug_struct("Port").field("number", &self.number).field("protocol", &self.protocol).field("purpose", &self.purpose).finish()
+          }
+        }
+        /// Information about the run, passed to `plan`.
+        #[derive(Clone, PartialEq)]
+        pub struct PlanContext {
+          /// IP address or DNS name at which the client reaches the server.
+          pub server_host: _rt::String,
+          /// Additional metadata. Ignore unknown keys. None are defined yet.
+          pub labels: _rt::Vec::<Label>,
+        }
+        impl ::core::fmt::Debug for PlanContext {
+          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            f.debug_struct("PlanContext").field("server-host", &self.server_host).field("labels", &self.labels).finish()
+          }
+        }
+        /// How to run the benchmark between two hosts.
+        #[derive(Clone, PartialEq)]
+        pub struct RunPlan {
+          /// The server command, which runs until it is stopped. One server may serve several clients in sequence.
+          pub server: Command,
+          /// The client command, which exits on its own. Its output is passed to `parse`.
+          pub client: Command,
+          /// All ports that the server needs, for Services and firewalls.
+          pub ports: _rt::Vec::<Port>,
+          /// The server's readiness check: `connect:PORT` (a TCP connection succeeds; it is closed immediately), `line:TEXT` (a line of
+          /// standard output contains the text), or empty (ready as soon as it starts).
+          pub ready: _rt::String,
+          /// Minimum timeout for the client: the test duration, plus time spent waiting for the server, plus a margin.
+          pub min_time_limit_ms: u64,
+          /// True if the server handles only one client at a time.
+          pub one_client_at_a_time: bool,
+          /// The reason why client and server must not run in a service mesh; empty if they may.
+          pub mesh_refused: _rt::String,
+          /// The metric to show in tables, for example `bandwidth_bits_per_second`.
+          pub main_metric: _rt::String,
+          /// Additional settings. The host ignores unknown keys.
+          pub hints: _rt::Vec::<Label>,
+        }
+        impl ::core::fmt::Debug for RunPlan {
+          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            f.debug_struct("RunPlan").field("server", &self.server).field("client", &self.client).field("ports", &self.ports).field("ready", &self.ready).field("min-time-limit-ms", &self.min_time_limit_ms).field("one-client-at-a-time", &self.one_client_at_a_time).field("mesh-refused", &self.mesh_refused).field("main-metric", &self.main_metric).field("hints", &self.hints).finish()
+          }
+        }
+        /// The output and exit status of a finished client.
+        #[derive(Clone, PartialEq)]
+        pub struct Output {
+          /// The client's arguments, for settings that its output omits; empty if unknown.
+          pub arguments: _rt::Vec::<_rt::String>,
+          /// Standard output, at most 16 MiB. Includes standard error if the streams were captured together. Invalid UTF-8 is replaced.
+          pub stdout: _rt::String,
+          /// Standard error, if it was captured separately.
+          pub stderr: _rt::String,
+          /// Absent if the client did not exit on its own or the exit code is unknown.
+          pub exit_code: ::core::option::Option<i32>,
+          /// The signal that terminated the client, such as `SIGTERM`; otherwise empty.
+          pub signal: _rt::String,
+          /// True if the client was terminated by its timeout.
+          pub timed_out: bool,
+          /// True if the output was truncated.
+          pub clipped: bool,
+          /// Additional metadata. Ignore unknown keys. None are defined yet.
+          pub labels: _rt::Vec::<Label>,
+        }
+        impl ::core::fmt::Debug for Output {
+          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            f.debug_struct("Output").field("arguments", &self.arguments).field("stdout", &self.stdout).field("stderr", &self.stderr).field("exit-code", &self.exit_code).field("signal", &self.signal).field("timed-out", &self.timed_out).field("clipped", &self.clipped).field("labels", &self.labels).finish()
+          }
+        }
+        /// A measured value.
+        #[derive(Clone, PartialEq)]
+        pub struct Reading {
+          /// Metric name, such as `bandwidth_bits_per_second`.
+          pub name: _rt::String,
+          /// The value in the base unit; finite and non-negative.
+          pub value: f64,
+          /// As in reports: `bits-per-second`, `bytes`, `seconds`, `per-second`, `count`, `ratio` or `percent`.
+          pub unit: _rt::String,
+          /// Labels that distinguish readings with the same name.
+          pub labels: _rt::Vec::<Label>,
+        }
+        impl ::core::fmt::Debug for Reading {
+          fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            f.debug_struct("Reading").field("name", &self.name).field("value", &self.value).field("unit", &self.unit).field("labels", &self.labels).finish()
+          }
+        }
         #[doc(hidden)]
         #[allow(non_snake_case, unused_unsafe)]
-        pub unsafe fn _export_finish_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-        _rt::run_ctors_once();let result4 = {
-          let base3 = arg0;
-          let len3 = arg1;
-          let mut result3 = _rt::Vec::with_capacity(len3);
-          for i in 0..len3 {
-            let base = base3.add(i * (2*::core::mem::size_of::<*const u8>()));
-            let e3 = {
-              let l0 = *base.add(0).cast::<*mut u8>();
-              let l1 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              let len2 = l1;
-              let bytes2 = _rt::Vec::from_raw_parts(l0.cast(), len2, len2);
+        pub unsafe fn _export_plan_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+        _rt::run_ctors_once();let result9 = {
+          let len0 = arg1;
+          let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
+          let base7 = arg2;
+          let len7 = arg3;
+          let mut result7 = _rt::Vec::with_capacity(len7);
+          for i in 0..len7 {
+            let base = base7.add(i * (4*::core::mem::size_of::<*const u8>()));
+            let e7 = {
+              let l1 = *base.add(0).cast::<*mut u8>();
+              let l2 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let len3 = l2;
+              let bytes3 = _rt::Vec::from_raw_parts(l1.cast(), len3, len3);
+              let l4 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l5 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let len6 = l5;
+              let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
 
-              _rt::string_lift(bytes2)
+              super::super::super::super::kperf::core::vocabulary::Label{
+                key: _rt::string_lift(bytes3),
+                value: _rt::string_lift(bytes6),
+              }
             };
-            result3.push(e3);
+            result7.push(e7);
           }
-          _rt::cabi_dealloc(base3, len3 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          T_::finish(result3)
+          _rt::cabi_dealloc(base7, len7 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          let len8 = arg5;
+          let bytes8 = _rt::Vec::from_raw_parts(arg4.cast(), len8, len8);
+          T_::plan(PlanContext{
+            server_host: _rt::string_lift(bytes0),
+            labels: result7,
+          }, _rt::string_lift(bytes8))
         };
-        let ptr5 = (&raw mut _RET_AREA.0).cast::<u8>();
-        match result4 {
-          Ok(_) => { {
-            *ptr5.add(0).cast::<u8>() = (0i32) as u8;
-          } },
-          Err(e) => { {
-            *ptr5.add(0).cast::<u8>() = (1i32) as u8;
-            let super::super::super::super::kperf::core::vocabulary::Failure{ code:code6, message:message6, hints:hints6, } = e;
-            let vec7 = (code6.into_bytes()).into_boxed_slice();
-            let ptr7 = vec7.as_ptr().cast::<u8>();
-            let len7 = vec7.len();
-            ::core::mem::forget(vec7);
-            *ptr5.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len7;
-            *ptr5.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr7.cast_mut();
-            let vec8 = (message6.into_bytes()).into_boxed_slice();
-            let ptr8 = vec8.as_ptr().cast::<u8>();
-            let len8 = vec8.len();
-            ::core::mem::forget(vec8);
-            *ptr5.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len8;
-            *ptr5.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr8.cast_mut();
-            let vec12 = hints6;
-            let len12 = vec12.len();
-            let layout12 = _rt::alloc::Layout::from_size_align(vec12.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-            let (result12, _cleanup12) = wit_bindgen::rt::Cleanup::new(layout12);if let Some(cleanup) = _cleanup12 { cleanup.forget(); }
-            for (i, e) in vec12.into_iter().enumerate() {
-              let base = result12.add(i * (4*::core::mem::size_of::<*const u8>()));
+        let ptr10 = (&raw mut _RET_AREA.0).cast::<u8>();
+        match result9 {
+          Ok(e) => { {
+            *ptr10.add(0).cast::<u8>() = (0i32) as u8;
+            let RunPlan{ server:server11, client:client11, ports:ports11, ready:ready11, min_time_limit_ms:min_time_limit_ms11, one_client_at_a_time:one_client_at_a_time11, mesh_refused:mesh_refused11, main_metric:main_metric11, hints:hints11, } = e;
+            let Command{ program:program12, arguments:arguments12, environment:environment12, } = server11;
+            let vec13 = (program12.into_bytes()).into_boxed_slice();
+            let ptr13 = vec13.as_ptr().cast::<u8>();
+            let len13 = vec13.len();
+            ::core::mem::forget(vec13);
+            *ptr10.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
+            *ptr10.add(8).cast::<*mut u8>() = ptr13.cast_mut();
+            let vec15 = arguments12;
+            let len15 = vec15.len();
+            let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);if let Some(cleanup) = _cleanup15 { cleanup.forget(); }
+            for (i, e) in vec15.into_iter().enumerate() {
+              let base = result15.add(i * (2*::core::mem::size_of::<*const u8>()));
               {
-                let super::super::super::super::kperf::core::vocabulary::Label{ key:key9, value:value9, } = e;
-                let vec10 = (key9.into_bytes()).into_boxed_slice();
-                let ptr10 = vec10.as_ptr().cast::<u8>();
-                let len10 = vec10.len();
-                ::core::mem::forget(vec10);
-                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len10;
-                *base.add(0).cast::<*mut u8>() = ptr10.cast_mut();
-                let vec11 = (value9.into_bytes()).into_boxed_slice();
-                let ptr11 = vec11.as_ptr().cast::<u8>();
-                let len11 = vec11.len();
-                ::core::mem::forget(vec11);
-                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len11;
-                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr11.cast_mut();
+                let vec14 = (e.into_bytes()).into_boxed_slice();
+                let ptr14 = vec14.as_ptr().cast::<u8>();
+                let len14 = vec14.len();
+                ::core::mem::forget(vec14);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
+                *base.add(0).cast::<*mut u8>() = ptr14.cast_mut();
               }
             }
-            *ptr5.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len12;
-            *ptr5.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result12;
+            *ptr10.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
+            *ptr10.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
+            let vec19 = environment12;
+            let len19 = vec19.len();
+            let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
+            for (i, e) in vec19.into_iter().enumerate() {
+              let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
+                let vec17 = (key16.into_bytes()).into_boxed_slice();
+                let ptr17 = vec17.as_ptr().cast::<u8>();
+                let len17 = vec17.len();
+                ::core::mem::forget(vec17);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
+                *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
+                let vec18 = (value16.into_bytes()).into_boxed_slice();
+                let ptr18 = vec18.as_ptr().cast::<u8>();
+                let len18 = vec18.len();
+                ::core::mem::forget(vec18);
+                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+              }
+            }
+            *ptr10.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
+            *ptr10.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
+            let Command{ program:program20, arguments:arguments20, environment:environment20, } = client11;
+            let vec21 = (program20.into_bytes()).into_boxed_slice();
+            let ptr21 = vec21.as_ptr().cast::<u8>();
+            let len21 = vec21.len();
+            ::core::mem::forget(vec21);
+            *ptr10.add(8+7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len21;
+            *ptr10.add(8+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr21.cast_mut();
+            let vec23 = arguments20;
+            let len23 = vec23.len();
+            let layout23 = _rt::alloc::Layout::from_size_align(vec23.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result23, _cleanup23) = wit_bindgen::rt::Cleanup::new(layout23);if let Some(cleanup) = _cleanup23 { cleanup.forget(); }
+            for (i, e) in vec23.into_iter().enumerate() {
+              let base = result23.add(i * (2*::core::mem::size_of::<*const u8>()));
+              {
+                let vec22 = (e.into_bytes()).into_boxed_slice();
+                let ptr22 = vec22.as_ptr().cast::<u8>();
+                let len22 = vec22.len();
+                ::core::mem::forget(vec22);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len22;
+                *base.add(0).cast::<*mut u8>() = ptr22.cast_mut();
+              }
+            }
+            *ptr10.add(8+9*::core::mem::size_of::<*const u8>()).cast::<usize>() = len23;
+            *ptr10.add(8+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result23;
+            let vec27 = environment20;
+            let len27 = vec27.len();
+            let layout27 = _rt::alloc::Layout::from_size_align(vec27.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result27, _cleanup27) = wit_bindgen::rt::Cleanup::new(layout27);if let Some(cleanup) = _cleanup27 { cleanup.forget(); }
+            for (i, e) in vec27.into_iter().enumerate() {
+              let base = result27.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let super::super::super::super::kperf::core::vocabulary::Label{ key:key24, value:value24, } = e;
+                let vec25 = (key24.into_bytes()).into_boxed_slice();
+                let ptr25 = vec25.as_ptr().cast::<u8>();
+                let len25 = vec25.len();
+                ::core::mem::forget(vec25);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len25;
+                *base.add(0).cast::<*mut u8>() = ptr25.cast_mut();
+                let vec26 = (value24.into_bytes()).into_boxed_slice();
+                let ptr26 = vec26.as_ptr().cast::<u8>();
+                let len26 = vec26.len();
+                ::core::mem::forget(vec26);
+                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len26;
+                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr26.cast_mut();
+              }
+            }
+            *ptr10.add(8+11*::core::mem::size_of::<*const u8>()).cast::<usize>() = len27;
+            *ptr10.add(8+10*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result27;
+            let vec31 = ports11;
+            let len31 = vec31.len();
+            let layout31 = _rt::alloc::Layout::from_size_align(vec31.len() * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result31, _cleanup31) = wit_bindgen::rt::Cleanup::new(layout31);if let Some(cleanup) = _cleanup31 { cleanup.forget(); }
+            for (i, e) in vec31.into_iter().enumerate() {
+              let base = result31.add(i * (5*::core::mem::size_of::<*const u8>()));
+              {
+                let Port{ number:number28, protocol:protocol28, purpose:purpose28, } = e;
+                *base.add(0).cast::<u16>() = (_rt::as_i32(number28)) as u16;
+                let vec29 = (protocol28.into_bytes()).into_boxed_slice();
+                let ptr29 = vec29.as_ptr().cast::<u8>();
+                let len29 = vec29.len();
+                ::core::mem::forget(vec29);
+                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len29;
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr29.cast_mut();
+                let vec30 = (purpose28.into_bytes()).into_boxed_slice();
+                let ptr30 = vec30.as_ptr().cast::<u8>();
+                let len30 = vec30.len();
+                ::core::mem::forget(vec30);
+                *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len30;
+                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr30.cast_mut();
+              }
+            }
+            *ptr10.add(8+13*::core::mem::size_of::<*const u8>()).cast::<usize>() = len31;
+            *ptr10.add(8+12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result31;
+            let vec32 = (ready11.into_bytes()).into_boxed_slice();
+            let ptr32 = vec32.as_ptr().cast::<u8>();
+            let len32 = vec32.len();
+            ::core::mem::forget(vec32);
+            *ptr10.add(8+15*::core::mem::size_of::<*const u8>()).cast::<usize>() = len32;
+            *ptr10.add(8+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr32.cast_mut();
+            *ptr10.add(8+16*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(min_time_limit_ms11);
+            *ptr10.add(16+16*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match one_client_at_a_time11 { true => 1, false => 0 }) as u8;
+            let vec33 = (mesh_refused11.into_bytes()).into_boxed_slice();
+            let ptr33 = vec33.as_ptr().cast::<u8>();
+            let len33 = vec33.len();
+            ::core::mem::forget(vec33);
+            *ptr10.add(16+18*::core::mem::size_of::<*const u8>()).cast::<usize>() = len33;
+            *ptr10.add(16+17*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr33.cast_mut();
+            let vec34 = (main_metric11.into_bytes()).into_boxed_slice();
+            let ptr34 = vec34.as_ptr().cast::<u8>();
+            let len34 = vec34.len();
+            ::core::mem::forget(vec34);
+            *ptr10.add(16+20*::core::mem::size_of::<*const u8>()).cast::<usize>() = len34;
+            *ptr10.add(16+19*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr34.cast_mut();
+            let vec38 = hints11;
+            let len38 = vec38.len();
+            let layout38 = _rt::alloc::Layout::from_size_align(vec38.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result38, _cleanup38) = wit_bindgen::rt::Cleanup::new(layout38);if let Some(cleanup) = _cleanup38 { cleanup.forget(); }
+            for (i, e) in vec38.into_iter().enumerate() {
+              let base = result38.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let super::super::super::super::kperf::core::vocabulary::Label{ key:key35, value:value35, } = e;
+                let vec36 = (key35.into_bytes()).into_boxed_slice();
+                let ptr36 = vec36.as_ptr().cast::<u8>();
+                let len36 = vec36.len();
+                ::core::mem::forget(vec36);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len36;
+                *base.add(0).cast::<*mut u8>() = ptr36.cast_mut();
+                let vec37 = (value35.into_bytes()).into_boxed_slice();
+                let ptr37 = vec37.as_ptr().cast::<u8>();
+                let len37 = vec37.len();
+                ::core::mem::forget(vec37);
+                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len37;
+                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr37.cast_mut();
+              }
+            }
+            *ptr10.add(16+22*::core::mem::size_of::<*const u8>()).cast::<usize>() = len38;
+            *ptr10.add(16+21*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result38;
           } },
-        };ptr5
+          Err(e) => { {
+            *ptr10.add(0).cast::<u8>() = (1i32) as u8;
+            let super::super::super::super::kperf::core::vocabulary::Failure{ code:code39, message:message39, hints:hints39, } = e;
+            let vec40 = (code39.into_bytes()).into_boxed_slice();
+            let ptr40 = vec40.as_ptr().cast::<u8>();
+            let len40 = vec40.len();
+            ::core::mem::forget(vec40);
+            *ptr10.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>() = len40;
+            *ptr10.add(8).cast::<*mut u8>() = ptr40.cast_mut();
+            let vec41 = (message39.into_bytes()).into_boxed_slice();
+            let ptr41 = vec41.as_ptr().cast::<u8>();
+            let len41 = vec41.len();
+            ::core::mem::forget(vec41);
+            *ptr10.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len41;
+            *ptr10.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr41.cast_mut();
+            let vec45 = hints39;
+            let len45 = vec45.len();
+            let layout45 = _rt::alloc::Layout::from_size_align(vec45.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result45, _cleanup45) = wit_bindgen::rt::Cleanup::new(layout45);if let Some(cleanup) = _cleanup45 { cleanup.forget(); }
+            for (i, e) in vec45.into_iter().enumerate() {
+              let base = result45.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let super::super::super::super::kperf::core::vocabulary::Label{ key:key42, value:value42, } = e;
+                let vec43 = (key42.into_bytes()).into_boxed_slice();
+                let ptr43 = vec43.as_ptr().cast::<u8>();
+                let len43 = vec43.len();
+                ::core::mem::forget(vec43);
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len43;
+                *base.add(0).cast::<*mut u8>() = ptr43.cast_mut();
+                let vec44 = (value42.into_bytes()).into_boxed_slice();
+                let ptr44 = vec44.as_ptr().cast::<u8>();
+                let len44 = vec44.len();
+                ::core::mem::forget(vec44);
+                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len44;
+                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr44.cast_mut();
+              }
+            }
+            *ptr10.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len45;
+            *ptr10.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result45;
+          } },
+        };ptr10
       } }
       #[doc(hidden)]
       #[allow(non_snake_case)]
-      pub unsafe fn __post_return_finish<T_: Guest>(arg0: *mut u8,) { unsafe {
+      pub unsafe fn __post_return_plan<T_: Guest>(arg0: *mut u8,) { unsafe {
         let l0 = i32::from(*arg0.add(0).cast::<u8>());
         match l0 {
-          0 => (),
-          _ => {
-            let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          0 => {
+            let l1 = *arg0.add(8).cast::<*mut u8>();
+            let l2 = *arg0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
             _rt::cabi_dealloc(l1, l2, 1);
-            let l3 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l4 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            _rt::cabi_dealloc(l3, l4, 1);
-            let l5 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l6 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let base11 = l5;
-            let len11 = l6;
-            for i in 0..len11 {
-              let base = base11.add(i * (4*::core::mem::size_of::<*const u8>()));
+            let l3 = *arg0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l4 = *arg0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base7 = l3;
+            let len7 = l4;
+            for i in 0..len7 {
+              let base = base7.add(i * (2*::core::mem::size_of::<*const u8>()));
               {
-                let l7 = *base.add(0).cast::<*mut u8>();
-                let l8 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                _rt::cabi_dealloc(l7, l8, 1);
-                let l9 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l10 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                _rt::cabi_dealloc(l9, l10, 1);
+                let l5 = *base.add(0).cast::<*mut u8>();
+                let l6 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l5, l6, 1);
               }
             }
-            _rt::cabi_dealloc(base11, len11 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            _rt::cabi_dealloc(base7, len7 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let l8 = *arg0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l9 = *arg0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base14 = l8;
+            let len14 = l9;
+            for i in 0..len14 {
+              let base = base14.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let l10 = *base.add(0).cast::<*mut u8>();
+                let l11 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l10, l11, 1);
+                let l12 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l13 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l12, l13, 1);
+              }
+            }
+            _rt::cabi_dealloc(base14, len14 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let l15 = *arg0.add(8+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l16 = *arg0.add(8+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            _rt::cabi_dealloc(l15, l16, 1);
+            let l17 = *arg0.add(8+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l18 = *arg0.add(8+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base21 = l17;
+            let len21 = l18;
+            for i in 0..len21 {
+              let base = base21.add(i * (2*::core::mem::size_of::<*const u8>()));
+              {
+                let l19 = *base.add(0).cast::<*mut u8>();
+                let l20 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l19, l20, 1);
+              }
+            }
+            _rt::cabi_dealloc(base21, len21 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let l22 = *arg0.add(8+10*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l23 = *arg0.add(8+11*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base28 = l22;
+            let len28 = l23;
+            for i in 0..len28 {
+              let base = base28.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let l24 = *base.add(0).cast::<*mut u8>();
+                let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l24, l25, 1);
+                let l26 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l27 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l26, l27, 1);
+              }
+            }
+            _rt::cabi_dealloc(base28, len28 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let l29 = *arg0.add(8+12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l30 = *arg0.add(8+13*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base35 = l29;
+            let len35 = l30;
+            for i in 0..len35 {
+              let base = base35.add(i * (5*::core::mem::size_of::<*const u8>()));
+              {
+                let l31 = *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l32 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l31, l32, 1);
+                let l33 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l34 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l33, l34, 1);
+              }
+            }
+            _rt::cabi_dealloc(base35, len35 * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+            let l36 = *arg0.add(8+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l37 = *arg0.add(8+15*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            _rt::cabi_dealloc(l36, l37, 1);
+            let l38 = *arg0.add(16+17*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l39 = *arg0.add(16+18*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            _rt::cabi_dealloc(l38, l39, 1);
+            let l40 = *arg0.add(16+19*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l41 = *arg0.add(16+20*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            _rt::cabi_dealloc(l40, l41, 1);
+            let l42 = *arg0.add(16+21*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l43 = *arg0.add(16+22*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base48 = l42;
+            let len48 = l43;
+            for i in 0..len48 {
+              let base = base48.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let l44 = *base.add(0).cast::<*mut u8>();
+                let l45 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l44, l45, 1);
+                let l46 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l47 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l46, l47, 1);
+              }
+            }
+            _rt::cabi_dealloc(base48, len48 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          },
+          _ => {
+            let l49 = *arg0.add(8).cast::<*mut u8>();
+            let l50 = *arg0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            _rt::cabi_dealloc(l49, l50, 1);
+            let l51 = *arg0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l52 = *arg0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            _rt::cabi_dealloc(l51, l52, 1);
+            let l53 = *arg0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l54 = *arg0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let base59 = l53;
+            let len59 = l54;
+            for i in 0..len59 {
+              let base = base59.add(i * (4*::core::mem::size_of::<*const u8>()));
+              {
+                let l55 = *base.add(0).cast::<*mut u8>();
+                let l56 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l55, l56, 1);
+                let l57 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l58 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                _rt::cabi_dealloc(l57, l58, 1);
+              }
+            }
+            _rt::cabi_dealloc(base59, len59 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
           },
         }
       } }
-      pub trait Guest {
-        /// Called before the first phase. `config` is JSON, validated against the plugin's schema.
-        #[allow(async_fn_in_trait)]
-        fn begin(context: BeginContext,config: _rt::String,) -> ::core::result::Result<(),Failure>;
-        /// Called during the run with a JSON array of intervals. Calls may be delayed and batched, or may not happen at all.
-        #[allow(async_fn_in_trait)]
-        fn intervals(batch: _rt::String,) -> ::core::result::Result<(),Failure>;
-        /// Called after the last phase, even if the run failed or was interrupted. `reports` normally holds one report. For a
-        /// comparison, it holds the comparison followed by the runs, each with the label `side` set to `before` or `after`.
-        #[allow(async_fn_in_trait)]
-        fn finish(reports: _rt::Vec::<_rt::String>,) -> ::core::result::Result<(),Failure>;
-      }
-      #[doc(hidden)]
-      #[macro_export]
-      macro_rules! __export_kperf_report_exporter_0_1_0_cabi{
-        ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
-
-          #[unsafe(export_name = "kperf:report/exporter@0.1.0#begin")]
-          unsafe extern "C" fn export_begin(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: *mut u8,arg7: usize,arg8: *mut u8,arg9: usize,) -> *mut u8 {
-            unsafe { $($path_to_types)*::_export_begin_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8, arg9) }
-          }
-          #[unsafe(export_name = "cabi_post_kperf:report/exporter@0.1.0#begin")]
-          unsafe extern "C" fn _post_return_begin(arg0: *mut u8,) {
-            unsafe { $($path_to_types)*::__post_return_begin::<$ty>(arg0) }
-          }
-          #[unsafe(export_name = "kperf:report/exporter@0.1.0#intervals")]
-          unsafe extern "C" fn export_intervals(arg0: *mut u8,arg1: usize,) -> *mut u8 {
-            unsafe { $($path_to_types)*::_export_intervals_cabi::<$ty>(arg0, arg1) }
-          }
-          #[unsafe(export_name = "cabi_post_kperf:report/exporter@0.1.0#intervals")]
-          unsafe extern "C" fn _post_return_intervals(arg0: *mut u8,) {
-            unsafe { $($path_to_types)*::__post_return_intervals::<$ty>(arg0) }
-          }
-          #[unsafe(export_name = "kperf:report/exporter@0.1.0#finish")]
-          unsafe extern "C" fn export_finish(arg0: *mut u8,arg1: usize,) -> *mut u8 {
-            unsafe { $($path_to_types)*::_export_finish_cabi::<$ty>(arg0, arg1) }
-          }
-          #[unsafe(export_name = "cabi_post_kperf:report/exporter@0.1.0#finish")]
-          unsafe extern "C" fn _post_return_finish(arg0: *mut u8,) {
-            unsafe { $($path_to_types)*::__post_return_finish::<$ty>(arg0) }
-          }
-        };);
-      }
-      #[doc(hidden)]
-      pub use __export_kperf_report_exporter_0_1_0_cabi;
-
-      #[cfg_attr(target_pointer_width="64", repr(align(8)))]
-      #[cfg_attr(target_pointer_width="32", repr(align(4)))]
-      struct _RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
-      static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
-
-    }
-
-  }
-  pub mod tool {
-    /// An adapter for a program that measures the network between two hosts, such as iperf3.
-    ///
-    /// The plugin only builds commands and parses output. The host runs the commands (from its allowlist, without a shell), enforces
-    /// limits on them, and passes their output to the plugin.
-    #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-    pub mod tool {
-      #[used]
-      #[doc(hidden)]
-      static __FORCE_SECTION_REF: fn() =
-      super::super::super::super::__link_custom_section_describing_imports;
-      
-      use super::super::super::super::_rt;
-      #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
-      #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-      /// A program and its arguments. Never interpreted by a shell.
-      #[derive(Clone, PartialEq)]
-      pub struct Command {
-        /// Program name without a directory, looked up in the worker's `PATH`. Must be on the worker's allowlist.
-        pub program: _rt::String,
-        /// Arguments, excluding the program name.
-        pub arguments: _rt::Vec::<_rt::String>,
-        /// Environment variables to set in addition to `LC_ALL=C`, which is always set.
-        pub environment: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for Command {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Command").field("program", &self.program).field("arguments", &self.arguments).field("environment", &self.environment).finish()
-        }
-      }
-      /// A port that the server listens on.
-      #[derive(Clone, PartialEq)]
-      pub struct Port {
-        /// For example 5201.
-        pub number: u16,
-        /// `tcp` or `udp`.
-        pub protocol: _rt::String,
-        /// `control`, `data` or `control-and-data`.
-        pub purpose: _rt::String,
-      }
-      impl ::core::fmt::Debug for Port {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Port").field("number", &self.number).field("protocol", &self.protocol).field("purpose", &self.purpose).finish()
-        }
-      }
-      /// Information about the run, passed to `plan`.
-      #[derive(Clone, PartialEq)]
-      pub struct PlanContext {
-        /// IP address or DNS name at which the client reaches the server.
-        pub server_host: _rt::String,
-        /// Additional metadata. Ignore unknown keys. None are defined yet.
-        pub labels: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for PlanContext {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("PlanContext").field("server-host", &self.server_host).field("labels", &self.labels).finish()
-        }
-      }
-      /// How to run the benchmark between two hosts.
-      #[derive(Clone, PartialEq)]
-      pub struct RunPlan {
-        /// The server command, which runs until it is stopped. One server may serve several clients in sequence.
-        pub server: Command,
-        /// The client command, which exits on its own. Its output is passed to `parse`.
-        pub client: Command,
-        /// All ports that the server needs, for Services and firewalls.
-        pub ports: _rt::Vec::<Port>,
-        /// The server's readiness check: `connect:PORT` (a TCP connection succeeds; it is closed immediately), `line:TEXT` (a line of
-        /// standard output contains the text), or empty (ready as soon as it starts).
-        pub ready: _rt::String,
-        /// Minimum timeout for the client: the test duration, plus time spent waiting for the server, plus a margin.
-        pub min_time_limit_ms: u64,
-        /// True if the server handles only one client at a time.
-        pub one_client_at_a_time: bool,
-        /// The reason why client and server must not run in a service mesh; empty if they may.
-        pub mesh_refused: _rt::String,
-        /// The metric to show in tables, for example `bandwidth_bits_per_second`.
-        pub main_metric: _rt::String,
-        /// Additional settings. The host ignores unknown keys.
-        pub hints: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for RunPlan {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("RunPlan").field("server", &self.server).field("client", &self.client).field("ports", &self.ports).field("ready", &self.ready).field("min-time-limit-ms", &self.min_time_limit_ms).field("one-client-at-a-time", &self.one_client_at_a_time).field("mesh-refused", &self.mesh_refused).field("main-metric", &self.main_metric).field("hints", &self.hints).finish()
-        }
-      }
-      /// The output and exit status of a finished client.
-      #[derive(Clone, PartialEq)]
-      pub struct Output {
-        /// The client's arguments, for settings that its output omits; empty if unknown.
-        pub arguments: _rt::Vec::<_rt::String>,
-        /// Standard output, at most 16 MiB. Includes standard error if the streams were captured together. Invalid UTF-8 is replaced.
-        pub stdout: _rt::String,
-        /// Standard error, if it was captured separately.
-        pub stderr: _rt::String,
-        /// Absent if the client did not exit on its own or the exit code is unknown.
-        pub exit_code: ::core::option::Option<i32>,
-        /// The signal that terminated the client, such as `SIGTERM`; otherwise empty.
-        pub signal: _rt::String,
-        /// True if the client was terminated by its timeout.
-        pub timed_out: bool,
-        /// True if the output was truncated.
-        pub clipped: bool,
-        /// Additional metadata. Ignore unknown keys. None are defined yet.
-        pub labels: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for Output {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Output").field("arguments", &self.arguments).field("stdout", &self.stdout).field("stderr", &self.stderr).field("exit-code", &self.exit_code).field("signal", &self.signal).field("timed-out", &self.timed_out).field("clipped", &self.clipped).field("labels", &self.labels).finish()
-        }
-      }
-      /// A measured value.
-      #[derive(Clone, PartialEq)]
-      pub struct Reading {
-        /// Metric name, such as `bandwidth_bits_per_second`.
-        pub name: _rt::String,
-        /// The value in the base unit; finite and non-negative.
-        pub value: f64,
-        /// As in reports: `bits-per-second`, `bytes`, `seconds`, `per-second`, `count`, `ratio` or `percent`.
-        pub unit: _rt::String,
-        /// Labels that distinguish readings with the same name.
-        pub labels: _rt::Vec::<Label>,
-      }
-      impl ::core::fmt::Debug for Reading {
-        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
-          f.debug_struct("Reading").field("name", &self.name).field("value", &self.value).field("unit", &self.unit).field("labels", &self.labels).finish()
-        }
-      }
       #[doc(hidden)]
       #[allow(non_snake_case, unused_unsafe)]
-      pub unsafe fn _export_plan_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-      _rt::run_ctors_once();let result9 = {
-        let len0 = arg1;
-        let bytes0 = _rt::Vec::from_raw_parts(arg0.cast(), len0, len0);
-        let base7 = arg2;
-        let len7 = arg3;
-        let mut result7 = _rt::Vec::with_capacity(len7);
-        for i in 0..len7 {
-          let base = base7.add(i * (4*::core::mem::size_of::<*const u8>()));
-          let e7 = {
-            let l1 = *base.add(0).cast::<*mut u8>();
-            let l2 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let len3 = l2;
-            let bytes3 = _rt::Vec::from_raw_parts(l1.cast(), len3, len3);
-            let l4 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l5 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let len6 = l5;
-            let bytes6 = _rt::Vec::from_raw_parts(l4.cast(), len6, len6);
+      pub unsafe fn _export_parse_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: i32,arg7: i32,arg8: *mut u8,arg9: usize,arg10: i32,arg11: i32,arg12: *mut u8,arg13: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
+      _rt::run_ctors_once();let result14 = {
+        let base3 = arg0;
+        let len3 = arg1;
+        let mut result3 = _rt::Vec::with_capacity(len3);
+        for i in 0..len3 {
+          let base = base3.add(i * (2*::core::mem::size_of::<*const u8>()));
+          let e3 = {
+            let l0 = *base.add(0).cast::<*mut u8>();
+            let l1 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let len2 = l1;
+            let bytes2 = _rt::Vec::from_raw_parts(l0.cast(), len2, len2);
+
+            _rt::string_lift(bytes2)
+          };
+          result3.push(e3);
+        }
+        _rt::cabi_dealloc(base3, len3 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+        let len4 = arg3;
+        let bytes4 = _rt::Vec::from_raw_parts(arg2.cast(), len4, len4);
+        let len5 = arg5;
+        let bytes5 = _rt::Vec::from_raw_parts(arg4.cast(), len5, len5);
+        let len6 = arg9;
+        let bytes6 = _rt::Vec::from_raw_parts(arg8.cast(), len6, len6);
+        let base13 = arg12;
+        let len13 = arg13;
+        let mut result13 = _rt::Vec::with_capacity(len13);
+        for i in 0..len13 {
+          let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
+          let e13 = {
+            let l7 = *base.add(0).cast::<*mut u8>();
+            let l8 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let len9 = l8;
+            let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
+            let l10 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+            let l11 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+            let len12 = l11;
+            let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
 
             super::super::super::super::kperf::core::vocabulary::Label{
-              key: _rt::string_lift(bytes3),
-              value: _rt::string_lift(bytes6),
+              key: _rt::string_lift(bytes9),
+              value: _rt::string_lift(bytes12),
             }
           };
-          result7.push(e7);
+          result13.push(e13);
         }
-        _rt::cabi_dealloc(base7, len7 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-        let len8 = arg5;
-        let bytes8 = _rt::Vec::from_raw_parts(arg4.cast(), len8, len8);
-        T_::plan(PlanContext{
-          server_host: _rt::string_lift(bytes0),
-          labels: result7,
-        }, _rt::string_lift(bytes8))
-      };
-      let ptr10 = (&raw mut _RET_AREA.0).cast::<u8>();
-      match result9 {
-        Ok(e) => { {
-          *ptr10.add(0).cast::<u8>() = (0i32) as u8;
-          let RunPlan{ server:server11, client:client11, ports:ports11, ready:ready11, min_time_limit_ms:min_time_limit_ms11, one_client_at_a_time:one_client_at_a_time11, mesh_refused:mesh_refused11, main_metric:main_metric11, hints:hints11, } = e;
-          let Command{ program:program12, arguments:arguments12, environment:environment12, } = server11;
-          let vec13 = (program12.into_bytes()).into_boxed_slice();
-          let ptr13 = vec13.as_ptr().cast::<u8>();
-          let len13 = vec13.len();
-          ::core::mem::forget(vec13);
-          *ptr10.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>() = len13;
-          *ptr10.add(8).cast::<*mut u8>() = ptr13.cast_mut();
-          let vec15 = arguments12;
-          let len15 = vec15.len();
-          let layout15 = _rt::alloc::Layout::from_size_align(vec15.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result15, _cleanup15) = wit_bindgen::rt::Cleanup::new(layout15);if let Some(cleanup) = _cleanup15 { cleanup.forget(); }
-          for (i, e) in vec15.into_iter().enumerate() {
-            let base = result15.add(i * (2*::core::mem::size_of::<*const u8>()));
-            {
-              let vec14 = (e.into_bytes()).into_boxed_slice();
-              let ptr14 = vec14.as_ptr().cast::<u8>();
-              let len14 = vec14.len();
-              ::core::mem::forget(vec14);
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len14;
-              *base.add(0).cast::<*mut u8>() = ptr14.cast_mut();
+        _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+        T_::parse(Output{
+          arguments: result3,
+          stdout: _rt::string_lift(bytes4),
+          stderr: _rt::string_lift(bytes5),
+          exit_code: match arg6 {
+            0 => None,
+            1 => {
+              let e = arg7;
+              Some(e)
             }
-          }
-          *ptr10.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len15;
-          *ptr10.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result15;
-          let vec19 = environment12;
-          let len19 = vec19.len();
-          let layout19 = _rt::alloc::Layout::from_size_align(vec19.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result19, _cleanup19) = wit_bindgen::rt::Cleanup::new(layout19);if let Some(cleanup) = _cleanup19 { cleanup.forget(); }
-          for (i, e) in vec19.into_iter().enumerate() {
-            let base = result19.add(i * (4*::core::mem::size_of::<*const u8>()));
+            _ => _rt::invalid_enum_discriminant(),
+          },
+          signal: _rt::string_lift(bytes6),
+          timed_out: _rt::bool_lift(arg10 as u8),
+          clipped: _rt::bool_lift(arg11 as u8),
+          labels: result13,
+        })
+      };
+      let ptr15 = (&raw mut _RET_AREA.0).cast::<u8>();
+      match result14 {
+        Ok(e) => { {
+          *ptr15.add(0).cast::<u8>() = (0i32) as u8;
+          let vec23 = e;
+          let len23 = vec23.len();
+          let layout23 = _rt::alloc::Layout::from_size_align(vec23.len() * (8+6*::core::mem::size_of::<*const u8>()), 8).unwrap();
+          let (result23, _cleanup23) = wit_bindgen::rt::Cleanup::new(layout23);if let Some(cleanup) = _cleanup23 { cleanup.forget(); }
+          for (i, e) in vec23.into_iter().enumerate() {
+            let base = result23.add(i * (8+6*::core::mem::size_of::<*const u8>()));
             {
-              let super::super::super::super::kperf::core::vocabulary::Label{ key:key16, value:value16, } = e;
-              let vec17 = (key16.into_bytes()).into_boxed_slice();
+              let Reading{ name:name16, value:value16, unit:unit16, labels:labels16, } = e;
+              let vec17 = (name16.into_bytes()).into_boxed_slice();
               let ptr17 = vec17.as_ptr().cast::<u8>();
               let len17 = vec17.len();
               ::core::mem::forget(vec17);
               *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
               *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
-              let vec18 = (value16.into_bytes()).into_boxed_slice();
+              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(value16);
+              let vec18 = (unit16.into_bytes()).into_boxed_slice();
               let ptr18 = vec18.as_ptr().cast::<u8>();
               let len18 = vec18.len();
               ::core::mem::forget(vec18);
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
-            }
-          }
-          *ptr10.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len19;
-          *ptr10.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result19;
-          let Command{ program:program20, arguments:arguments20, environment:environment20, } = client11;
-          let vec21 = (program20.into_bytes()).into_boxed_slice();
-          let ptr21 = vec21.as_ptr().cast::<u8>();
-          let len21 = vec21.len();
-          ::core::mem::forget(vec21);
-          *ptr10.add(8+7*::core::mem::size_of::<*const u8>()).cast::<usize>() = len21;
-          *ptr10.add(8+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr21.cast_mut();
-          let vec23 = arguments20;
-          let len23 = vec23.len();
-          let layout23 = _rt::alloc::Layout::from_size_align(vec23.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result23, _cleanup23) = wit_bindgen::rt::Cleanup::new(layout23);if let Some(cleanup) = _cleanup23 { cleanup.forget(); }
-          for (i, e) in vec23.into_iter().enumerate() {
-            let base = result23.add(i * (2*::core::mem::size_of::<*const u8>()));
-            {
-              let vec22 = (e.into_bytes()).into_boxed_slice();
-              let ptr22 = vec22.as_ptr().cast::<u8>();
+              *base.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
+              *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
+              let vec22 = labels16;
               let len22 = vec22.len();
-              ::core::mem::forget(vec22);
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len22;
-              *base.add(0).cast::<*mut u8>() = ptr22.cast_mut();
+              let layout22 = _rt::alloc::Layout::from_size_align(vec22.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+              let (result22, _cleanup22) = wit_bindgen::rt::Cleanup::new(layout22);if let Some(cleanup) = _cleanup22 { cleanup.forget(); }
+              for (i, e) in vec22.into_iter().enumerate() {
+                let base = result22.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let super::super::super::super::kperf::core::vocabulary::Label{ key:key19, value:value19, } = e;
+                  let vec20 = (key19.into_bytes()).into_boxed_slice();
+                  let ptr20 = vec20.as_ptr().cast::<u8>();
+                  let len20 = vec20.len();
+                  ::core::mem::forget(vec20);
+                  *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len20;
+                  *base.add(0).cast::<*mut u8>() = ptr20.cast_mut();
+                  let vec21 = (value19.into_bytes()).into_boxed_slice();
+                  let ptr21 = vec21.as_ptr().cast::<u8>();
+                  let len21 = vec21.len();
+                  ::core::mem::forget(vec21);
+                  *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len21;
+                  *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr21.cast_mut();
+                }
+              }
+              *base.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len22;
+              *base.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result22;
             }
           }
-          *ptr10.add(8+9*::core::mem::size_of::<*const u8>()).cast::<usize>() = len23;
-          *ptr10.add(8+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result23;
-          let vec27 = environment20;
-          let len27 = vec27.len();
-          let layout27 = _rt::alloc::Layout::from_size_align(vec27.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result27, _cleanup27) = wit_bindgen::rt::Cleanup::new(layout27);if let Some(cleanup) = _cleanup27 { cleanup.forget(); }
-          for (i, e) in vec27.into_iter().enumerate() {
-            let base = result27.add(i * (4*::core::mem::size_of::<*const u8>()));
+          *ptr15.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len23;
+          *ptr15.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result23;
+        } },
+        Err(e) => { {
+          *ptr15.add(0).cast::<u8>() = (1i32) as u8;
+          let super::super::super::super::kperf::core::vocabulary::Failure{ code:code24, message:message24, hints:hints24, } = e;
+          let vec25 = (code24.into_bytes()).into_boxed_slice();
+          let ptr25 = vec25.as_ptr().cast::<u8>();
+          let len25 = vec25.len();
+          ::core::mem::forget(vec25);
+          *ptr15.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len25;
+          *ptr15.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr25.cast_mut();
+          let vec26 = (message24.into_bytes()).into_boxed_slice();
+          let ptr26 = vec26.as_ptr().cast::<u8>();
+          let len26 = vec26.len();
+          ::core::mem::forget(vec26);
+          *ptr15.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len26;
+          *ptr15.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr26.cast_mut();
+          let vec30 = hints24;
+          let len30 = vec30.len();
+          let layout30 = _rt::alloc::Layout::from_size_align(vec30.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result30, _cleanup30) = wit_bindgen::rt::Cleanup::new(layout30);if let Some(cleanup) = _cleanup30 { cleanup.forget(); }
+          for (i, e) in vec30.into_iter().enumerate() {
+            let base = result30.add(i * (4*::core::mem::size_of::<*const u8>()));
             {
-              let super::super::super::super::kperf::core::vocabulary::Label{ key:key24, value:value24, } = e;
-              let vec25 = (key24.into_bytes()).into_boxed_slice();
-              let ptr25 = vec25.as_ptr().cast::<u8>();
-              let len25 = vec25.len();
-              ::core::mem::forget(vec25);
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len25;
-              *base.add(0).cast::<*mut u8>() = ptr25.cast_mut();
-              let vec26 = (value24.into_bytes()).into_boxed_slice();
-              let ptr26 = vec26.as_ptr().cast::<u8>();
-              let len26 = vec26.len();
-              ::core::mem::forget(vec26);
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len26;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr26.cast_mut();
-            }
-          }
-          *ptr10.add(8+11*::core::mem::size_of::<*const u8>()).cast::<usize>() = len27;
-          *ptr10.add(8+10*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result27;
-          let vec31 = ports11;
-          let len31 = vec31.len();
-          let layout31 = _rt::alloc::Layout::from_size_align(vec31.len() * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result31, _cleanup31) = wit_bindgen::rt::Cleanup::new(layout31);if let Some(cleanup) = _cleanup31 { cleanup.forget(); }
-          for (i, e) in vec31.into_iter().enumerate() {
-            let base = result31.add(i * (5*::core::mem::size_of::<*const u8>()));
-            {
-              let Port{ number:number28, protocol:protocol28, purpose:purpose28, } = e;
-              *base.add(0).cast::<u16>() = (_rt::as_i32(number28)) as u16;
-              let vec29 = (protocol28.into_bytes()).into_boxed_slice();
+              let super::super::super::super::kperf::core::vocabulary::Label{ key:key27, value:value27, } = e;
+              let vec28 = (key27.into_bytes()).into_boxed_slice();
+              let ptr28 = vec28.as_ptr().cast::<u8>();
+              let len28 = vec28.len();
+              ::core::mem::forget(vec28);
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len28;
+              *base.add(0).cast::<*mut u8>() = ptr28.cast_mut();
+              let vec29 = (value27.into_bytes()).into_boxed_slice();
               let ptr29 = vec29.as_ptr().cast::<u8>();
               let len29 = vec29.len();
               ::core::mem::forget(vec29);
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len29;
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr29.cast_mut();
-              let vec30 = (purpose28.into_bytes()).into_boxed_slice();
-              let ptr30 = vec30.as_ptr().cast::<u8>();
-              let len30 = vec30.len();
-              ::core::mem::forget(vec30);
-              *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len30;
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr30.cast_mut();
+              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len29;
+              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr29.cast_mut();
             }
           }
-          *ptr10.add(8+13*::core::mem::size_of::<*const u8>()).cast::<usize>() = len31;
-          *ptr10.add(8+12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result31;
-          let vec32 = (ready11.into_bytes()).into_boxed_slice();
-          let ptr32 = vec32.as_ptr().cast::<u8>();
-          let len32 = vec32.len();
-          ::core::mem::forget(vec32);
-          *ptr10.add(8+15*::core::mem::size_of::<*const u8>()).cast::<usize>() = len32;
-          *ptr10.add(8+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr32.cast_mut();
-          *ptr10.add(8+16*::core::mem::size_of::<*const u8>()).cast::<i64>() = _rt::as_i64(min_time_limit_ms11);
-          *ptr10.add(16+16*::core::mem::size_of::<*const u8>()).cast::<u8>() = (match one_client_at_a_time11 { true => 1, false => 0 }) as u8;
-          let vec33 = (mesh_refused11.into_bytes()).into_boxed_slice();
-          let ptr33 = vec33.as_ptr().cast::<u8>();
-          let len33 = vec33.len();
-          ::core::mem::forget(vec33);
-          *ptr10.add(16+18*::core::mem::size_of::<*const u8>()).cast::<usize>() = len33;
-          *ptr10.add(16+17*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr33.cast_mut();
-          let vec34 = (main_metric11.into_bytes()).into_boxed_slice();
-          let ptr34 = vec34.as_ptr().cast::<u8>();
-          let len34 = vec34.len();
-          ::core::mem::forget(vec34);
-          *ptr10.add(16+20*::core::mem::size_of::<*const u8>()).cast::<usize>() = len34;
-          *ptr10.add(16+19*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr34.cast_mut();
-          let vec38 = hints11;
-          let len38 = vec38.len();
-          let layout38 = _rt::alloc::Layout::from_size_align(vec38.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result38, _cleanup38) = wit_bindgen::rt::Cleanup::new(layout38);if let Some(cleanup) = _cleanup38 { cleanup.forget(); }
-          for (i, e) in vec38.into_iter().enumerate() {
-            let base = result38.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let super::super::super::super::kperf::core::vocabulary::Label{ key:key35, value:value35, } = e;
-              let vec36 = (key35.into_bytes()).into_boxed_slice();
-              let ptr36 = vec36.as_ptr().cast::<u8>();
-              let len36 = vec36.len();
-              ::core::mem::forget(vec36);
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len36;
-              *base.add(0).cast::<*mut u8>() = ptr36.cast_mut();
-              let vec37 = (value35.into_bytes()).into_boxed_slice();
-              let ptr37 = vec37.as_ptr().cast::<u8>();
-              let len37 = vec37.len();
-              ::core::mem::forget(vec37);
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len37;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr37.cast_mut();
-            }
-          }
-          *ptr10.add(16+22*::core::mem::size_of::<*const u8>()).cast::<usize>() = len38;
-          *ptr10.add(16+21*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result38;
+          *ptr15.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len30;
+          *ptr15.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result30;
         } },
-        Err(e) => { {
-          *ptr10.add(0).cast::<u8>() = (1i32) as u8;
-          let super::super::super::super::kperf::core::vocabulary::Failure{ code:code39, message:message39, hints:hints39, } = e;
-          let vec40 = (code39.into_bytes()).into_boxed_slice();
-          let ptr40 = vec40.as_ptr().cast::<u8>();
-          let len40 = vec40.len();
-          ::core::mem::forget(vec40);
-          *ptr10.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>() = len40;
-          *ptr10.add(8).cast::<*mut u8>() = ptr40.cast_mut();
-          let vec41 = (message39.into_bytes()).into_boxed_slice();
-          let ptr41 = vec41.as_ptr().cast::<u8>();
-          let len41 = vec41.len();
-          ::core::mem::forget(vec41);
-          *ptr10.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len41;
-          *ptr10.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr41.cast_mut();
-          let vec45 = hints39;
-          let len45 = vec45.len();
-          let layout45 = _rt::alloc::Layout::from_size_align(vec45.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-          let (result45, _cleanup45) = wit_bindgen::rt::Cleanup::new(layout45);if let Some(cleanup) = _cleanup45 { cleanup.forget(); }
-          for (i, e) in vec45.into_iter().enumerate() {
-            let base = result45.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let super::super::super::super::kperf::core::vocabulary::Label{ key:key42, value:value42, } = e;
-              let vec43 = (key42.into_bytes()).into_boxed_slice();
-              let ptr43 = vec43.as_ptr().cast::<u8>();
-              let len43 = vec43.len();
-              ::core::mem::forget(vec43);
-              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len43;
-              *base.add(0).cast::<*mut u8>() = ptr43.cast_mut();
-              let vec44 = (value42.into_bytes()).into_boxed_slice();
-              let ptr44 = vec44.as_ptr().cast::<u8>();
-              let len44 = vec44.len();
-              ::core::mem::forget(vec44);
-              *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len44;
-              *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr44.cast_mut();
-            }
-          }
-          *ptr10.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len45;
-          *ptr10.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result45;
-        } },
-      };ptr10
+      };ptr15
     } }
     #[doc(hidden)]
     #[allow(non_snake_case)]
-    pub unsafe fn __post_return_plan<T_: Guest>(arg0: *mut u8,) { unsafe {
+    pub unsafe fn __post_return_parse<T_: Guest>(arg0: *mut u8,) { unsafe {
       let l0 = i32::from(*arg0.add(0).cast::<u8>());
       match l0 {
         0 => {
-          let l1 = *arg0.add(8).cast::<*mut u8>();
-          let l2 = *arg0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l1, l2, 1);
-          let l3 = *arg0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l4 = *arg0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base7 = l3;
-          let len7 = l4;
-          for i in 0..len7 {
-            let base = base7.add(i * (2*::core::mem::size_of::<*const u8>()));
-            {
-              let l5 = *base.add(0).cast::<*mut u8>();
-              let l6 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l5, l6, 1);
-            }
-          }
-          _rt::cabi_dealloc(base7, len7 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          let l8 = *arg0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l9 = *arg0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base14 = l8;
-          let len14 = l9;
+          let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base14 = l1;
+          let len14 = l2;
           for i in 0..len14 {
-            let base = base14.add(i * (4*::core::mem::size_of::<*const u8>()));
+            let base = base14.add(i * (8+6*::core::mem::size_of::<*const u8>()));
             {
-              let l10 = *base.add(0).cast::<*mut u8>();
-              let l11 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l10, l11, 1);
-              let l12 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l13 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l12, l13, 1);
+              let l3 = *base.add(0).cast::<*mut u8>();
+              let l4 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l3, l4, 1);
+              let l5 = *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l6 = *base.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l5, l6, 1);
+              let l7 = *base.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l8 = *base.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              let base13 = l7;
+              let len13 = l8;
+              for i in 0..len13 {
+                let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
+                {
+                  let l9 = *base.add(0).cast::<*mut u8>();
+                  let l10 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  _rt::cabi_dealloc(l9, l10, 1);
+                  let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  _rt::cabi_dealloc(l11, l12, 1);
+                }
+              }
+              _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
             }
           }
-          _rt::cabi_dealloc(base14, len14 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          let l15 = *arg0.add(8+6*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l16 = *arg0.add(8+7*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l15, l16, 1);
-          let l17 = *arg0.add(8+8*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l18 = *arg0.add(8+9*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base21 = l17;
-          let len21 = l18;
-          for i in 0..len21 {
-            let base = base21.add(i * (2*::core::mem::size_of::<*const u8>()));
-            {
-              let l19 = *base.add(0).cast::<*mut u8>();
-              let l20 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l19, l20, 1);
-            }
-          }
-          _rt::cabi_dealloc(base21, len21 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          let l22 = *arg0.add(8+10*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l23 = *arg0.add(8+11*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base28 = l22;
-          let len28 = l23;
-          for i in 0..len28 {
-            let base = base28.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let l24 = *base.add(0).cast::<*mut u8>();
-              let l25 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l24, l25, 1);
-              let l26 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l27 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l26, l27, 1);
-            }
-          }
-          _rt::cabi_dealloc(base28, len28 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          let l29 = *arg0.add(8+12*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l30 = *arg0.add(8+13*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base35 = l29;
-          let len35 = l30;
-          for i in 0..len35 {
-            let base = base35.add(i * (5*::core::mem::size_of::<*const u8>()));
-            {
-              let l31 = *base.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l32 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l31, l32, 1);
-              let l33 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l34 = *base.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l33, l34, 1);
-            }
-          }
-          _rt::cabi_dealloc(base35, len35 * (5*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          let l36 = *arg0.add(8+14*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l37 = *arg0.add(8+15*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l36, l37, 1);
-          let l38 = *arg0.add(16+17*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l39 = *arg0.add(16+18*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l38, l39, 1);
-          let l40 = *arg0.add(16+19*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l41 = *arg0.add(16+20*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l40, l41, 1);
-          let l42 = *arg0.add(16+21*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l43 = *arg0.add(16+22*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base48 = l42;
-          let len48 = l43;
-          for i in 0..len48 {
-            let base = base48.add(i * (4*::core::mem::size_of::<*const u8>()));
-            {
-              let l44 = *base.add(0).cast::<*mut u8>();
-              let l45 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l44, l45, 1);
-              let l46 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l47 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l46, l47, 1);
-            }
-          }
-          _rt::cabi_dealloc(base48, len48 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          _rt::cabi_dealloc(base14, len14 * (8+6*::core::mem::size_of::<*const u8>()), 8);
         },
         _ => {
-          let l49 = *arg0.add(8).cast::<*mut u8>();
-          let l50 = *arg0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l49, l50, 1);
-          let l51 = *arg0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l52 = *arg0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          _rt::cabi_dealloc(l51, l52, 1);
-          let l53 = *arg0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l54 = *arg0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let base59 = l53;
-          let len59 = l54;
-          for i in 0..len59 {
-            let base = base59.add(i * (4*::core::mem::size_of::<*const u8>()));
+          let l15 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l16 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          _rt::cabi_dealloc(l15, l16, 1);
+          let l17 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l18 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          _rt::cabi_dealloc(l17, l18, 1);
+          let l19 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+          let l20 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+          let base25 = l19;
+          let len25 = l20;
+          for i in 0..len25 {
+            let base = base25.add(i * (4*::core::mem::size_of::<*const u8>()));
             {
-              let l55 = *base.add(0).cast::<*mut u8>();
-              let l56 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l55, l56, 1);
-              let l57 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-              let l58 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-              _rt::cabi_dealloc(l57, l58, 1);
+              let l21 = *base.add(0).cast::<*mut u8>();
+              let l22 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l21, l22, 1);
+              let l23 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+              let l24 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+              _rt::cabi_dealloc(l23, l24, 1);
             }
           }
-          _rt::cabi_dealloc(base59, len59 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+          _rt::cabi_dealloc(base25, len25 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
         },
       }
     } }
-    #[doc(hidden)]
-    #[allow(non_snake_case, unused_unsafe)]
-    pub unsafe fn _export_parse_cabi<T_: Guest>(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: i32,arg7: i32,arg8: *mut u8,arg9: usize,arg10: i32,arg11: i32,arg12: *mut u8,arg13: usize,) -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
-    _rt::run_ctors_once();let result14 = {
-      let base3 = arg0;
-      let len3 = arg1;
-      let mut result3 = _rt::Vec::with_capacity(len3);
-      for i in 0..len3 {
-        let base = base3.add(i * (2*::core::mem::size_of::<*const u8>()));
-        let e3 = {
-          let l0 = *base.add(0).cast::<*mut u8>();
-          let l1 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let len2 = l1;
-          let bytes2 = _rt::Vec::from_raw_parts(l0.cast(), len2, len2);
-
-          _rt::string_lift(bytes2)
-        };
-        result3.push(e3);
-      }
-      _rt::cabi_dealloc(base3, len3 * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-      let len4 = arg3;
-      let bytes4 = _rt::Vec::from_raw_parts(arg2.cast(), len4, len4);
-      let len5 = arg5;
-      let bytes5 = _rt::Vec::from_raw_parts(arg4.cast(), len5, len5);
-      let len6 = arg9;
-      let bytes6 = _rt::Vec::from_raw_parts(arg8.cast(), len6, len6);
-      let base13 = arg12;
-      let len13 = arg13;
-      let mut result13 = _rt::Vec::with_capacity(len13);
-      for i in 0..len13 {
-        let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
-        let e13 = {
-          let l7 = *base.add(0).cast::<*mut u8>();
-          let l8 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let len9 = l8;
-          let bytes9 = _rt::Vec::from_raw_parts(l7.cast(), len9, len9);
-          let l10 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-          let l11 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-          let len12 = l11;
-          let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
-
-          super::super::super::super::kperf::core::vocabulary::Label{
-            key: _rt::string_lift(bytes9),
-            value: _rt::string_lift(bytes12),
-          }
-        };
-        result13.push(e13);
-      }
-      _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-      T_::parse(Output{
-        arguments: result3,
-        stdout: _rt::string_lift(bytes4),
-        stderr: _rt::string_lift(bytes5),
-        exit_code: match arg6 {
-          0 => None,
-          1 => {
-            let e = arg7;
-            Some(e)
-          }
-          _ => _rt::invalid_enum_discriminant(),
-        },
-        signal: _rt::string_lift(bytes6),
-        timed_out: _rt::bool_lift(arg10 as u8),
-        clipped: _rt::bool_lift(arg11 as u8),
-        labels: result13,
-      })
-    };
-    let ptr15 = (&raw mut _RET_AREA.0).cast::<u8>();
-    match result14 {
-      Ok(e) => { {
-        *ptr15.add(0).cast::<u8>() = (0i32) as u8;
-        let vec23 = e;
-        let len23 = vec23.len();
-        let layout23 = _rt::alloc::Layout::from_size_align(vec23.len() * (8+6*::core::mem::size_of::<*const u8>()), 8).unwrap();
-        let (result23, _cleanup23) = wit_bindgen::rt::Cleanup::new(layout23);if let Some(cleanup) = _cleanup23 { cleanup.forget(); }
-        for (i, e) in vec23.into_iter().enumerate() {
-          let base = result23.add(i * (8+6*::core::mem::size_of::<*const u8>()));
-          {
-            let Reading{ name:name16, value:value16, unit:unit16, labels:labels16, } = e;
-            let vec17 = (name16.into_bytes()).into_boxed_slice();
-            let ptr17 = vec17.as_ptr().cast::<u8>();
-            let len17 = vec17.len();
-            ::core::mem::forget(vec17);
-            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len17;
-            *base.add(0).cast::<*mut u8>() = ptr17.cast_mut();
-            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<f64>() = _rt::as_f64(value16);
-            let vec18 = (unit16.into_bytes()).into_boxed_slice();
-            let ptr18 = vec18.as_ptr().cast::<u8>();
-            let len18 = vec18.len();
-            ::core::mem::forget(vec18);
-            *base.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len18;
-            *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr18.cast_mut();
-            let vec22 = labels16;
-            let len22 = vec22.len();
-            let layout22 = _rt::alloc::Layout::from_size_align(vec22.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-            let (result22, _cleanup22) = wit_bindgen::rt::Cleanup::new(layout22);if let Some(cleanup) = _cleanup22 { cleanup.forget(); }
-            for (i, e) in vec22.into_iter().enumerate() {
-              let base = result22.add(i * (4*::core::mem::size_of::<*const u8>()));
-              {
-                let super::super::super::super::kperf::core::vocabulary::Label{ key:key19, value:value19, } = e;
-                let vec20 = (key19.into_bytes()).into_boxed_slice();
-                let ptr20 = vec20.as_ptr().cast::<u8>();
-                let len20 = vec20.len();
-                ::core::mem::forget(vec20);
-                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len20;
-                *base.add(0).cast::<*mut u8>() = ptr20.cast_mut();
-                let vec21 = (value19.into_bytes()).into_boxed_slice();
-                let ptr21 = vec21.as_ptr().cast::<u8>();
-                let len21 = vec21.len();
-                ::core::mem::forget(vec21);
-                *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len21;
-                *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr21.cast_mut();
-              }
-            }
-            *base.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>() = len22;
-            *base.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result22;
-          }
-        }
-        *ptr15.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len23;
-        *ptr15.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result23;
-      } },
-      Err(e) => { {
-        *ptr15.add(0).cast::<u8>() = (1i32) as u8;
-        let super::super::super::super::kperf::core::vocabulary::Failure{ code:code24, message:message24, hints:hints24, } = e;
-        let vec25 = (code24.into_bytes()).into_boxed_slice();
-        let ptr25 = vec25.as_ptr().cast::<u8>();
-        let len25 = vec25.len();
-        ::core::mem::forget(vec25);
-        *ptr15.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>() = len25;
-        *ptr15.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr25.cast_mut();
-        let vec26 = (message24.into_bytes()).into_boxed_slice();
-        let ptr26 = vec26.as_ptr().cast::<u8>();
-        let len26 = vec26.len();
-        ::core::mem::forget(vec26);
-        *ptr15.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>() = len26;
-        *ptr15.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr26.cast_mut();
-        let vec30 = hints24;
-        let len30 = vec30.len();
-        let layout30 = _rt::alloc::Layout::from_size_align(vec30.len() * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
-        let (result30, _cleanup30) = wit_bindgen::rt::Cleanup::new(layout30);if let Some(cleanup) = _cleanup30 { cleanup.forget(); }
-        for (i, e) in vec30.into_iter().enumerate() {
-          let base = result30.add(i * (4*::core::mem::size_of::<*const u8>()));
-          {
-            let super::super::super::super::kperf::core::vocabulary::Label{ key:key27, value:value27, } = e;
-            let vec28 = (key27.into_bytes()).into_boxed_slice();
-            let ptr28 = vec28.as_ptr().cast::<u8>();
-            let len28 = vec28.len();
-            ::core::mem::forget(vec28);
-            *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len28;
-            *base.add(0).cast::<*mut u8>() = ptr28.cast_mut();
-            let vec29 = (value27.into_bytes()).into_boxed_slice();
-            let ptr29 = vec29.as_ptr().cast::<u8>();
-            let len29 = vec29.len();
-            ::core::mem::forget(vec29);
-            *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>() = len29;
-            *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = ptr29.cast_mut();
-          }
-        }
-        *ptr15.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>() = len30;
-        *ptr15.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>() = result30;
-      } },
-    };ptr15
-  } }
-  #[doc(hidden)]
-  #[allow(non_snake_case)]
-  pub unsafe fn __post_return_parse<T_: Guest>(arg0: *mut u8,) { unsafe {
-    let l0 = i32::from(*arg0.add(0).cast::<u8>());
-    match l0 {
-      0 => {
-        let l1 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-        let l2 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-        let base14 = l1;
-        let len14 = l2;
-        for i in 0..len14 {
-          let base = base14.add(i * (8+6*::core::mem::size_of::<*const u8>()));
-          {
-            let l3 = *base.add(0).cast::<*mut u8>();
-            let l4 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            _rt::cabi_dealloc(l3, l4, 1);
-            let l5 = *base.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l6 = *base.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            _rt::cabi_dealloc(l5, l6, 1);
-            let l7 = *base.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l8 = *base.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            let base13 = l7;
-            let len13 = l8;
-            for i in 0..len13 {
-              let base = base13.add(i * (4*::core::mem::size_of::<*const u8>()));
-              {
-                let l9 = *base.add(0).cast::<*mut u8>();
-                let l10 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-                _rt::cabi_dealloc(l9, l10, 1);
-                let l11 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-                let l12 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-                _rt::cabi_dealloc(l11, l12, 1);
-              }
-            }
-            _rt::cabi_dealloc(base13, len13 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-          }
-        }
-        _rt::cabi_dealloc(base14, len14 * (8+6*::core::mem::size_of::<*const u8>()), 8);
-      },
-      _ => {
-        let l15 = *arg0.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-        let l16 = *arg0.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
-        _rt::cabi_dealloc(l15, l16, 1);
-        let l17 = *arg0.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-        let l18 = *arg0.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
-        _rt::cabi_dealloc(l17, l18, 1);
-        let l19 = *arg0.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-        let l20 = *arg0.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
-        let base25 = l19;
-        let len25 = l20;
-        for i in 0..len25 {
-          let base = base25.add(i * (4*::core::mem::size_of::<*const u8>()));
-          {
-            let l21 = *base.add(0).cast::<*mut u8>();
-            let l22 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
-            _rt::cabi_dealloc(l21, l22, 1);
-            let l23 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
-            let l24 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
-            _rt::cabi_dealloc(l23, l24, 1);
-          }
-        }
-        _rt::cabi_dealloc(base25, len25 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
-      },
+    pub trait Guest {
+      /// Returns the commands, ports and timeout for a run. `config` is JSON, validated against the plugin's schema. Both `plan` and
+      /// `parse` trap after 10 s.
+      #[allow(async_fn_in_trait)]
+      fn plan(context: PlanContext,config: _rt::String,) -> ::core::result::Result<RunPlan,Failure>;
+      /// Parses a finished client's output into readings, which include at least the main metric. Invalid, truncated, interleaved or
+      /// malicious output must produce a failure. Never report a value that was not measured.
+      ///
+      /// Failure codes, in order of precedence: `timed_out`, `interrupted`, `connection_refused`, `server_busy`, `host_unresolved`,
+      /// `connection_lost`, `usage`, `truncated`, `empty`, `no_data`, `malformed`. The failure message is a single line: the
+      /// program's own error message, if it printed one.
+      #[allow(async_fn_in_trait)]
+      fn parse(finished: Output,) -> ::core::result::Result<_rt::Vec::<Reading>,Failure>;
     }
-  } }
-  pub trait Guest {
-    /// Returns the commands, ports and timeout for a run. `config` is JSON, validated against the plugin's schema. Both `plan` and
-    /// `parse` trap after 10 s.
-    #[allow(async_fn_in_trait)]
-    fn plan(context: PlanContext,config: _rt::String,) -> ::core::result::Result<RunPlan,Failure>;
-    /// Parses a finished client's output into readings, which include at least the main metric. Invalid, truncated, interleaved or
-    /// malicious output must produce a failure. Never report a value that was not measured.
-    ///
-    /// Failure codes, in order of precedence: `timed_out`, `interrupted`, `connection_refused`, `server_busy`, `host_unresolved`,
-    /// `connection_lost`, `usage`, `truncated`, `empty`, `no_data`, `malformed`. The failure message is a single line: the
-    /// program's own error message, if it printed one.
-    #[allow(async_fn_in_trait)]
-    fn parse(finished: Output,) -> ::core::result::Result<_rt::Vec::<Reading>,Failure>;
+    #[doc(hidden)]
+    #[macro_export]
+    macro_rules! __export_kperf_tool_tool_0_1_0_cabi{
+      ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
+
+        #[unsafe(export_name = "kperf:tool/tool@0.1.0#plan")]
+        unsafe extern "C" fn export_plan(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,) -> *mut u8 {
+          unsafe { $($path_to_types)*::_export_plan_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5) }
+        }
+        #[unsafe(export_name = "cabi_post_kperf:tool/tool@0.1.0#plan")]
+        unsafe extern "C" fn _post_return_plan(arg0: *mut u8,) {
+          unsafe { $($path_to_types)*::__post_return_plan::<$ty>(arg0) }
+        }
+        #[unsafe(export_name = "kperf:tool/tool@0.1.0#parse")]
+        unsafe extern "C" fn export_parse(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: i32,arg7: i32,arg8: *mut u8,arg9: usize,arg10: i32,arg11: i32,arg12: *mut u8,arg13: usize,) -> *mut u8 {
+          unsafe { $($path_to_types)*::_export_parse_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8, arg9, arg10, arg11, arg12, arg13) }
+        }
+        #[unsafe(export_name = "cabi_post_kperf:tool/tool@0.1.0#parse")]
+        unsafe extern "C" fn _post_return_parse(arg0: *mut u8,) {
+          unsafe { $($path_to_types)*::__post_return_parse::<$ty>(arg0) }
+        }
+      };);
+    }
+    #[doc(hidden)]
+    pub use __export_kperf_tool_tool_0_1_0_cabi;
+
+    #[repr(align(8))]
+    struct _RetArea([::core::mem::MaybeUninit::<u8>; 24+22*::core::mem::size_of::<*const u8>()]);
+    static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 24+22*::core::mem::size_of::<*const u8>()]);
+
   }
-  #[doc(hidden)]
-  #[macro_export]
-  macro_rules! __export_kperf_tool_tool_0_1_0_cabi{
-    ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
-
-      #[unsafe(export_name = "kperf:tool/tool@0.1.0#plan")]
-      unsafe extern "C" fn export_plan(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,) -> *mut u8 {
-        unsafe { $($path_to_types)*::_export_plan_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5) }
-      }
-      #[unsafe(export_name = "cabi_post_kperf:tool/tool@0.1.0#plan")]
-      unsafe extern "C" fn _post_return_plan(arg0: *mut u8,) {
-        unsafe { $($path_to_types)*::__post_return_plan::<$ty>(arg0) }
-      }
-      #[unsafe(export_name = "kperf:tool/tool@0.1.0#parse")]
-      unsafe extern "C" fn export_parse(arg0: *mut u8,arg1: usize,arg2: *mut u8,arg3: usize,arg4: *mut u8,arg5: usize,arg6: i32,arg7: i32,arg8: *mut u8,arg9: usize,arg10: i32,arg11: i32,arg12: *mut u8,arg13: usize,) -> *mut u8 {
-        unsafe { $($path_to_types)*::_export_parse_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8, arg9, arg10, arg11, arg12, arg13) }
-      }
-      #[unsafe(export_name = "cabi_post_kperf:tool/tool@0.1.0#parse")]
-      unsafe extern "C" fn _post_return_parse(arg0: *mut u8,) {
-        unsafe { $($path_to_types)*::__post_return_parse::<$ty>(arg0) }
-      }
-    };);
-  }
-  #[doc(hidden)]
-  pub use __export_kperf_tool_tool_0_1_0_cabi;
-
-  #[repr(align(8))]
-  struct _RetArea([::core::mem::MaybeUninit::<u8>; 24+22*::core::mem::size_of::<*const u8>()]);
-  static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 24+22*::core::mem::size_of::<*const u8>()]);
-
-}
 
 }
 pub mod workload {
@@ -15047,7 +15353,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::workload::workflows::__export_kperf_workload_workflows_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::workflows);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_8_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_9_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -15055,282 +15361,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.63.0:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 11905] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x80\\\x01A\x02\x01A:\
-\x01B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04\
-codes\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07v\
-ersions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkp\
-erf:core/vocabulary@0.1.0\x05\0\x02\x03\0\0\x05label\x01B\x09\x02\x03\x02\x01\x01\
-\x04\0\x05label\x03\0\0\x01m\x05\x05trace\x05debug\x04info\x04warn\x05error\x04\0\
-\x05level\x03\0\x02\x01@\x01\x05level\x03\0\x7f\x04\0\x07enabled\x01\x04\x01p\x01\
-\x01@\x03\x05level\x03\x07messages\x06fields\x05\x01\0\x04\0\x04emit\x01\x06\x03\
-\0\x18kperf:core/logging@0.1.0\x05\x02\x02\x03\0\0\x07failure\x01B\x06\x02\x03\x02\
-\x01\x03\x04\0\x07failure\x03\0\0\x01p}\x01j\x01\x02\x01\x01\x01@\x02\x04files\x06\
-offsetw\0\x03\x04\0\x04read\x01\x04\x03\0\x19kperf:workload/data@0.1.1\x05\x04\x01\
-B\x02\x01@\x02\x04names\x05valuew\x01\0\x04\0\x03add\x01\0\x03\0\x1dkperf:worklo\
-ad/counters@0.1.1\x05\x05\x01B\x07\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01\
-r\x02\x06plurals\x0anamespaced\x7f\x04\0\x0capi-resource\x03\0\x02\x01j\x01\x03\x01\
-\x01\x01@\x02\x0bapi-versions\x04kinds\0\x04\x04\0\x07resolve\x01\x05\x03\0\x1ek\
-perf:workload/discovery@0.1.1\x05\x06\x01B\x18\x02\x03\x02\x01\x03\x04\0\x07fail\
-ure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x04\0\x06output\x03\x01\
-\x01p\x03\x01p}\x01r\x05\x06methods\x04paths\x07headers\x05\x04body\x06\x05retry\
-\x7f\x04\0\x08delivery\x03\0\x07\x01r\x03\x06statusy\x07headers\x05\x04body\x06\x04\
-\0\x07receipt\x03\0\x09\x01h\x04\x01j\0\x01\x01\x01@\x02\x04self\x0b\x05chunk\x06\
-\0\x0c\x04\0\x14[method]output.write\x01\x0d\x01@\x01\x04self\x0b\0\x0c\x04\0\x15\
-[method]output.finish\x01\x0e\x01i\x04\x01j\x01\x0f\x01\x01\x01@\x02\x04names\x04\
-files\0\x10\x04\0\x04open\x01\x11\x01j\x01\x0a\x01\x01\x01@\x02\x04names\x07requ\
-est\x08\0\x12\x04\0\x04send\x01\x13\x03\0\x17kperf:report/sink@0.1.0\x05\x07\x01\
-B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x01\
-\x0aservice-ns\x01\x07failure\0\x04\0\x04page\x03\0\x02\x01r\x03\x05classs\x06st\
-atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
-y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
-phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
-\x01Bi\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
-label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
-\x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
-r\x02\x06plurals\x0anamespaced\x7f\x04\0\x13discovered-resource\x03\0\x08\x01r\x07\
-\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04bod\
-ys\x04\0\x09operation\x03\0\x0a\x01m\x02\x08required\x08optional\x04\0\x04need\x03\
-\0\x0c\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0e\x04\0\x06action\x03\0\x0f\x01\
-r\x06\x04names\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fs\
-top-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x11\x01p\x03\x01ps\x01r\x08\x07ac\
-tionsw\x09succeededw\x06failedw\x06errors\x13\x08messages\x14\x09length-nsw\x0da\
-chieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x15\x01r\x02\x03uids\x0agener\
-ationw\x04\0\x0ewritten-object\x03\0\x17\x01j\x01\x18\x01\x01\x01k\x19\x01r\x03\x05\
-indexw\x07sent-nsw\x07outcome\x1a\x04\0\x0caction-event\x03\0\x1b\x04\0\x04bulk\x03\
-\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-t\
-imes\x03\0\x1f\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body!\x04\0\x05reply\x03\
-\0\"\x04\0\x04call\x03\x01\x01i\x1d\x01@\x01\x07options\x12\0%\x04\0\x11[constru\
-ctor]bulk\x01&\x04\0\x17[static]bulk.unmeasured\x01&\x01h\x1d\x01p\x10\x01j\0\x01\
-\x01\x01@\x02\x04self'\x07actions(\0)\x04\0\x11[method]bulk.push\x01*\x01p\x1c\x01\
-j\x01+\x01\x01\x01@\x01\x04self'\0,\x04\0\x13[method]bulk.events\x01-\x01j\x01\x16\
-\x01\x01\x01@\x01\x04self'\0.\x04\0\x13[method]bulk.finish\x01/\x01i\x1e\x01j\x01\
-0\x01\x01\x01@\x01\x07addresss\01\x04\0\x15[static]webhook.start\x012\x01h\x1e\x01\
-@\x01\x04self3\0s\x04\0\x1d[method]webhook.client-config\x014\x01@\x02\x04self3\x02\
-msw\x01\0\x04\0\x15[method]webhook.delay\x015\x01@\x01\x04self3\0w\x04\0\x15[met\
-hod]webhook.calls\x016\x01i$\x01j\x017\x01\x01\x01@\x02\x04paths\x05times\x20\08\
-\x04\0\x12[static]call.fetch\x019\x01@\x02\x03urls\x05times\x20\08\x04\0\x16[sta\
-tic]call.fetch-url\x01:\x01@\x05\x09namespaces\x03pods\x09containers\x07command\x14\
-\x05times\x20\08\x04\0\x11[static]call.exec\x01;\x01h$\x01k#\x01j\x01=\x01\x01\x01\
-@\x02\x04self<\x0atimeout-msw\0>\x04\0\x11[method]call.next\x01?\x01j\x01\x09\x01\
-\x01\x01@\x01\x02of\x05\0\xc0\0\x04\0\x08discover\x01A\x01@\x02\x04names\x06labe\
-ls\x13\0)\x04\0\x10create-namespace\x01B\x01@\x01\x04names\0)\x04\0\x10delete-na\
-mespace\x01C\x01@\x02\x05names\x14\x0atimeout-msw\0)\x04\0\x14wait-namespaces-go\
-ne\x01D\x01j\x01s\x01\x01\x01@\x01\x08manifests\0\xc5\0\x04\0\x06create\x01F\x04\
-\0\x05apply\x01F\x01@\x03\x02of\x05\x09namespaces\x04names\0\xc5\0\x04\0\x03get\x01\
-G\x01j\x01\x14\x01\x01\x01@\x02\x02of\x05\x06within\x07\0\xc8\0\x04\0\x04list\x01\
-I\x01@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bo\
-dys\0\xc5\0\x04\0\x05patch\x01J\x01@\x03\x02of\x05\x09namespaces\x04names\0)\x04\
-\0\x06delete\x01K\x01@\x02\x02of\x05\x06within\x07\0)\x04\0\x0adelete-all\x01L\x01\
-@\x02\x0aoperations\x0e\x04need\x0d\x01\0\x04\0\x07declare\x01M\x01@\x02\x08mani\
-fests\x05countw\x01\0\x04\0\x11declare-creations\x01N\x03\0\x1dkperf:benchmark/c\
-luster@0.1.8\x05\x09\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06\
-bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresourc\
-es\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\
-\x06labels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\
-\x01\x01p\x0b\x01ps\x01r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservatio\
-n\x03\0\x0f\x04\0\x08observer\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longes\
-t-not-ready-nsw\x04\0\x09readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01\
-j\x01\x15\x01\x01\x01@\0\0\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01\
-p\x08\x01j\x01\x19\x01\x01\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.a\
-nswered\x01\x1b\x01j\x01\x0d\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method\
-]reading.measures\x01\x1d\x01ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09compon\
-ent\x1e\0\x20\x04\0\x17[static]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\
-\x02\x04self\"\x04part\x1e\0#\x04\0\x16[method]observer.start\x01$\x01@\x01\x04s\
-elf\"\x01\0\x04\0\x15[method]observer.stop\x01%\x01kw\x01@\x02\x04self\"\x07obje\
-cts&\0\x10\x04\0\x17[method]observer.finish\x01'\x01@\x01\x04self\"\0\x0e\x04\0\x1e\
-[method]observer.warning-codes\x01(\x01i\x14\x01j\x01)\x01\x01\x01@\x01\x08every\
--msw\0*\x04\0\x13[static]probe.start\x01+\x01h\x14\x01@\x02\x04self,\x06paused\x7f\
-\x01\0\x04\0\x13[method]probe.pause\x01-\x01@\x01\x04self,\0\x13\x04\0\x13[metho\
-d]probe.found\x01.\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01/\x03\0\x1d\
-kperf:benchmark/servers@0.1.8\x05\x0a\x02\x03\0\x08\x07reading\x01Br\x02\x03\x02\
-\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\
-\x03\x02\x01\x0b\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04cr\
-ds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01r\x02\x09exit-codez\x06outputs\x04\0\x0b\
-program-end\x03\0\x09\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0c\x04\
-units\x06passed\x7f\x04\0\x06judged\x03\0\x0d\x01m\x04\x06passed\x06failed\x0cin\
-conclusive\x0ano-samples\x04\0\x10threshold-status\x03\0\x0f\x01ks\x01r\x04\x06s\
-tatus\x10\x08measured\x0c\x04units\x0bexplanation\x11\x04\0\x0aevaluation\x03\0\x12\
-\x01r\x03\x0aexpressions\x06metric\x11\x09can-abort\x7f\x04\0\x0drun-threshold\x03\
-\0\x14\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-n\
-sw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x16\x01r\x06\x09scheduledw\x06faile\
-dw\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
-\x04\0\x0drequest-stats\x03\0\x18\x01r\x04\x08baseline\x19\x08measured\x19\x08wo\
-rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x1a\x01r\x03\x09components\
-\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x1c\x01\
-r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x1e\x01\
-p\x1d\x01p\x1f\x01r\x08\x0acomponents\x20\x05cause\x11\x0bcause-shareu\x14is-gen\
-erator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x11\x08findi\
-ngs!\x04\0\x09diagnosis\x03\0\"\x01i\x0b\x01j\x01$\x01\x01\x01@\x02\x07command\x06\
-\x06expand\x7f\0%\x04\0\x15[static]program.start\x01&\x01h\x0b\x01j\x01\x0a\x01\x01\
-\x01@\x02\x04self'\x0atimeout-msw\0(\x04\0\x14[method]program.wait\x01)\x01j\x01\
-s\x01\x01\x01@\x01\x04paths\0*\x04\0\x09read-file\x01+\x01@\0\0\x08\x04\0\x0edes\
-cribe-setup\x01,\x01j\0\x01\x01\x01@\0\0-\x04\0\x0bapply-setup\x01.\x01@\0\x01\0\
-\x04\0\x0bstart-setup\x01/\x04\0\x11start-measurement\x01/\x04\0\x0dstart-cleanu\
-p\x01/\x01@\x02\x07command\x06\x06expand\x7f\0-\x04\0\x10validate-command\x010\x01\
-@\0\0w\x04\0\x06now-ns\x011\x01@\x01\x02msw\0-\x04\0\x05sleep\x012\x04\0\x14slee\
-p-unless-stalled\x012\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progre\
-ss\x013\x01@\x01\x04texts\x01\0\x04\0\x08describe\x014\x01@\x02\x04names\x05valu\
-es\x01\0\x04\0\x0breport-fact\x015\x01p\x03\x01@\x04\x04names\x05valueu\x04units\
-\x06labels6\x01\0\x04\0\x0dreport-metric\x017\x01pw\x01@\x03\x04names\x06labels6\
-\x09values-ns8\x01\0\x04\0\x13report-distribution\x019\x01h\x05\x01k:\x01p\x0e\x01\
-j\x01<\x01\x01\x01@\x03\x04parts\x06limits\x06\x05since;\0=\x04\0\x05judge\x01>\x01\
-p\x13\x01j\x01?\x01\x01\x01@\x03\x04parts\x0athresholds\x06\x05since;\0\xc0\0\x04\
-\0\x08evaluate\x01A\x01p\x15\x01@\0\0\xc2\0\x04\0\x0athresholds\x01C\x01@\x01\x07\
-subjects\x01\0\x04\0\x12announce-threshold\x01D\x04\0\x12withdraw-threshold\x01D\
-\x01@\x03\x07subjects\x06status\x10\x07messages\x01\0\x04\0\x10report-threshold\x01\
-E\x01@\x02\x04parts\x0athresholds\x06\0-\x04\0\x07monitor\x01F\x01p\x17\x01@\x01\
-\x04parts\0\xc7\0\x04\0\x07seconds\x01H\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08\
-baselines\0\xc9\0\x04\0\x06impact\x01J\x01j\x01#\x01\x01\x01@\x02\x04parts\x08ba\
-seline\x11\0\xcb\0\x04\0\x08diagnose\x01L\x01@\x02\x04loads\x09diagnosis#\x01\0\x04\
-\0\x10report-diagnosis\x01M\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01N\x01\
-@\x03\x04names\x06labels6\x04texts\x01\0\x04\0\x0freport-document\x01O\x01@\x03\x08\
-severitys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01P\x01@\x04\x07su\
-bjects\x08severitys\x04codes\x07messages\x01\0\x04\0\x14report-finding-about\x01\
-Q\x03\0\x19kperf:benchmark/run@0.1.8\x05\x0c\x02\x03\0\x07\x04kind\x02\x03\0\x07\
-\x05scope\x02\x03\0\x09\x10threshold-status\x01B{\x02\x03\x02\x01\x03\x04\0\x07f\
-ailure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0d\x04\
-\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0e\x04\0\x05scope\x03\0\x06\x02\x03\x02\x01\
-\x0f\x04\0\x10threshold-status\x03\0\x08\x01r\x03\x04paths\x02ops\x05values\x04\0\
-\x05check\x03\0\x0a\x01p\x0b\x01r\x04\x04names\x06checks\x0c\x0bon-deletion\x7f\x08\
-api-times\x04\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x05\
-\x06within\x07\x0amilestones\x0f\x07capture\x10\x04\0\x0ftracker-options\x03\0\x11\
-\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x13\x01p\x14\x01r\x06\
-\x04seenw\x07presentw\x0amilestones\x15\x06eventsw\x0areconnectsw\x07relistsw\x04\
-\0\x0etracker-counts\x03\0\x16\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\
-\x7f\x04\0\x05stamp\x03\0\x18\x01p\x19\x01r\x07\x09namespaces\x04names\x03uids\x07\
-sent-nsw\x0banswered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\
-\x01r\x04\x0breceived-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09tim\
-estamp\x03\0\x1d\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-st\
-art-nsw\x07sent-nsw\x0bresponse-nsw\x0atimestamps\x1f\x08captures\x10\x04\0\x0do\
-bject-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0f\
-bounded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07unti\
-med\x01$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01\
-r\x03\x06plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\
-\x01k(\x01r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flate\
-ncy-samples\x03\0+\x01r\x02\x0aarrival-nsw\x06sample&\x04\0\x0eobject-latency\x03\
-\0-\x04\0\x10latency-recorder\x03\x01\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\
-\0\x09statistic\x03\00\x01r\x03\x04names\x09statistic1\x08limit-nsw\x04\0\x11lat\
-ency-threshold\x03\02\x01r\x02\x06status\x09\x07messages\x04\0\x10threshold-resu\
-lt\x03\04\x01r\x03\x07sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-tim\
-ing\x03\06\x01k7\x01r\x02\x07updated8\x07deleted8\x04\0\x0dobject-writes\x03\09\x01\
-p\x7f\x01r\x08\x09namespaces\x04names\x03uids\x0breceived-nsw\x05exact\x7f\x07de\
-leted\x7f\x09satisfied;\x08captures\x10\x04\0\x0cobject-event\x03\0<\x04\0\x07tr\
-acker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
-p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0?\x01p\x03\x01i/\
-\x01j\x01\xc2\0\x01\x01\x01@\x02\x04names\x06labels\xc1\0\0\xc3\0\x04\0\x1e[stat\
-ic]latency-recorder.start\x01D\x01h/\x01p.\x01j\0\x01\x01\x01@\x04\x04self\xc5\0\
-\x05ended\xc6\0\x07pending\xc6\0\x07plannedw\0\xc7\0\x04\0\x1f[method]latency-re\
-corder.update\x01H\x01j\x01\xc0\0\x01\x01\x01@\x01\x04self\xc5\0\0\xc9\0\x04\0\x1f\
-[method]latency-recorder.finish\x01J\x01i>\x01j\x01\xcb\0\x01\x01\x01@\x01\x07op\
-tions\x12\0\xcc\0\x04\0\x15[static]tracker.start\x01M\x01h>\x01@\x01\x04self\xce\
-\0\0\x17\x04\0\x16[method]tracker.counts\x01O\x01@\x04\x04self\xce\0\x09mileston\
-es\x05countw\x0atimeout-msw\0\xc7\0\x04\0\x14[method]tracker.wait\x01P\x01p\x1c\x01\
-@\x02\x04self\xce\0\x06offsetw\0\xd1\0\x04\0\x17[method]tracker.objects\x01R\x01\
-p!\x01@\x02\x04self\xce\0\x06offsetw\0\xd3\0\x04\0\x17[method]tracker.records\x01\
-T\x01p:\x01@\x02\x04self\xce\0\x06offsetw\0\xd5\0\x04\0\x16[method]tracker.write\
-s\x01V\x01ks\x01@\x06\x04self\xce\0\x04names\x04part\xd7\0\x07requests\x09milest\
-ones\x07plannedw\0\xc7\0\x04\0\x1f[method]tracker.monitor-latency\x01X\x01@\x06\x04\
-self\xce\0\x04names\x06labels\xc1\0\x04froms\x02tos\x05clocks\0\xc9\0\x04\0\x1e[\
-method]tracker.report-latency\x01Y\x01j\x01,\x01\x01\x01@\x04\x04self\xce\0\x04f\
-roms\x02tos\x05clocks\0\xda\0\x04\0\x17[method]tracker.samples\x01[\x01pw\x01j\x01\
-\xdc\0\x01\x01\x01@\x04\x04self\xce\0\x04froms\x02tos\x05clocks\0\xdd\0\x04\0\x18\
-[method]tracker.arrivals\x01^\x01p=\x01j\x01\xdf\0\x01\x01\x01@\x01\x04self\xce\0\
-\0\xe0\0\x04\0\x16[method]tracker.events\x01a\x01@\x01\x04self\xce\0\x01\0\x04\0\
-\x1e[method]tracker.report-objects\x01b\x04\0\x14[method]tracker.stop\x01b\x01@\x03\
-\x04names\x06labels\xc1\0\x07samples,\0\xc0\0\x04\0\x10report-latencies\x01c\x01\
-@\x04\x04names\x06labels\xc1\0\x07samples,\x0barrivals-ns\xdc\0\0\xc0\0\x04\0\x1b\
-report-latencies-by-arrival\x01d\x01p3\x01p5\x01@\x02\x07samples,\x0athresholds\xe5\
-\0\0\xe6\0\x04\0\x12evaluate-latencies\x01g\x03\0\x1ekperf:benchmark/tracking@0.\
-1.8\x05\x10\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04se\
-ntw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\
-\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05ph\
-ase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runne\
-rsy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01\
-@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\
-\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\
-\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07pro\
-files\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@\
-0.1.8\x05\x11\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\
-\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0ame\
-mory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\
-\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0b\
-delete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.8\x05\x12\x01B\x0b\x02\x03\
-\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
-\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01\
-j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20\
-kperf:benchmark/prometheus@0.1.8\x05\x13\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05l\
-abel\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07hea\
-ders\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\
-\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\
-\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\
-\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\
-\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-conte\
-xt\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\x06status\x0a\x0aserv\
-ice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08out\
-comes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.1\x05\x14\x02\x03\0\0\x0bpl\
-ugin-info\x01B\x04\x02\x03\x02\x01\x15\x04\0\x0bplugin-info\x03\0\0\x01@\0\0\x01\
-\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/identity@0.1.0\x05\x16\x02\x03\0\x0e\
-\x08template\x02\x03\0\x0e\x05batch\x02\x03\0\x0e\x0copen-context\x01B\x14\x02\x03\
-\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x17\x04\0\x08template\x03\0\
-\x02\x02\x03\x02\x01\x18\x04\0\x05batch\x03\0\x04\x02\x03\x02\x01\x19\x04\0\x0co\
-pen-context\x03\0\x06\x04\0\x06source\x03\x01\x01p\x03\x01i\x08\x01r\x02\x09temp\
-lates\x09\x08requests\x0a\x04\0\x06opened\x03\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\
-\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13[method]source.next\x01\x0f\x01j\x01\
-\x0c\x01\x01\x01@\x02\x07context\x07\x06configs\0\x10\x04\0\x04open\x01\x11\x04\0\
-\x1ekperf:workload/generator@0.1.1\x05\x1a\x02\x03\0\x0e\x08outcomes\x02\x03\0\x10\
-\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\
-\x1b\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\x1c\x04\0\x06source\x03\0\x04\x01\
-h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07results\x03\0\x07\x04\0\x07obse\
-rve\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.1\x05\x1d\x01B\x09\x02\x03\x02\x01\
-\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1c\x04\0\x06source\x03\0\x02\x01h\
-\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08requests\x04\x05limity\0\x06\x04\0\x08\
-schedule\x01\x07\x04\0\x1dkperf:workload/arrivals@0.1.1\x05\x1e\x01B\x11\x02\x03\
-\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x18\x04\0\x05batch\x03\0\x02\
-\x02\x03\x02\x01\x1c\x04\0\x06source\x03\0\x04\x01p}\x01r\x07\x03tagw\x08templat\
-ey\x06statusy\x0berror-classs\x0aservice-nsw\x04sizew\x08captured\x06\x04\0\x0cs\
-tep-outcome\x03\0\x07\x01r\x02\x07request\x03\x08delay-usw\x04\0\x04step\x03\0\x09\
-\x01q\x03\x04send\x01\x0a\0\x07succeed\0\0\x04fail\x01s\0\x04\0\x06action\x03\0\x0b\
-\x01h\x05\x01j\x01\x0c\x01\x01\x01@\x02\x08requests\x0d\x07outcome\x08\0\x0e\x04\
-\0\x07advance\x01\x0f\x04\0\x1ekperf:workload/workflows@0.1.1\x05\x1f\x01B\x0f\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09sink-kinds\x06labels\x04\x04\0\x0d\
-begin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\x07context\x06\x06configs\0\x07\x04\
-\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\x04\0\x09intervals\x01\x09\x01ps\x01\
-@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\x0b\x04\0\x1bkperf:report/exporte\
-r@0.1.0\x05\x20\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x05\x06run-ids\x04seedw\x0dstart\
--unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0brun-context\x03\0\x05\x01r\x02\x06\
-passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\x01ps\x01@\0\0\x09\x04\0\x0dwa\
-nted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\x07context\x06\x06configs\0\x0b\
-\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/benchmark@0.1.8\x05!\x01B\x1b\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09arguments\x04\x0benvironment\x05\x04\
-\0\x07command\x03\0\x06\x01r\x03\x06number{\x08protocols\x07purposes\x04\0\x04po\
-rt\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\x05\x04\0\x0cplan-context\x03\0\x0a\
-\x01p\x09\x01r\x09\x06server\x07\x06client\x07\x05ports\x0c\x05readys\x11min-tim\
-e-limit-msw\x14one-client-at-a-time\x7f\x0cmesh-refuseds\x0bmain-metrics\x05hint\
-s\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\x09arguments\x04\x06stdouts\x06\
-stderrs\x09exit-code\x0f\x06signals\x09timed-out\x7f\x07clipped\x7f\x06labels\x05\
-\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05valueu\x04units\x06labels\x05\x04\
-\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01@\x02\x07context\x0b\x06configs\0\
-\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\x01\x01\x01@\x01\x08finished\x11\
-\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:tool/tool@0.1.0\x05\"\x04\0\x14kper\
-f:sdk/everything\x04\0\x0b\x10\x01\0\x0aeverything\x03\0\0\0G\x09producers\x01\x0c\
-processed-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
-  };
-  )
-}
-#[doc(inline)]
-pub use __export_everything_impl as export;
-
-#[cfg(target_arch = "wasm32")]
-#[unsafe(link_section = "component-type:wit-bindgen:0.63.0:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
-#[doc(hidden)]
-#[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 10026] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x89M\x01A\x02\x01A$\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 12209] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xb0^\x01A\x02\x01A:\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -15398,7 +15430,7 @@ dys\0\xc5\0\x04\0\x05patch\x01J\x01@\x03\x02of\x05\x09namespaces\x04names\0)\x04
 \0\x06delete\x01K\x01@\x02\x02of\x05\x06within\x07\0)\x04\0\x0adelete-all\x01L\x01\
 @\x02\x0aoperations\x0e\x04need\x0d\x01\0\x04\0\x07declare\x01M\x01@\x02\x08mani\
 fests\x05countw\x01\0\x04\0\x11declare-creations\x01N\x03\0\x1dkperf:benchmark/c\
-luster@0.1.8\x05\x09\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+luster@0.1.9\x05\x09\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
 \x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06\
 bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresourc\
 es\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\
@@ -15418,135 +15450,422 @@ cts&\0\x10\x04\0\x17[method]observer.finish\x01'\x01@\x01\x04self\"\0\x0e\x04\0\
 -msw\0*\x04\0\x13[static]probe.start\x01+\x01h\x14\x01@\x02\x04self,\x06paused\x7f\
 \x01\0\x04\0\x13[method]probe.pause\x01-\x01@\x01\x04self,\0\x13\x04\0\x13[metho\
 d]probe.found\x01.\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01/\x03\0\x1d\
-kperf:benchmark/servers@0.1.8\x05\x0a\x02\x03\0\x08\x07reading\x01Br\x02\x03\x02\
+kperf:benchmark/servers@0.1.9\x05\x0a\x02\x03\0\x08\x07reading\x01Bx\x02\x03\x02\
 \x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\
 \x03\x02\x01\x0b\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04cr\
-ds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01r\x02\x09exit-codez\x06outputs\x04\0\x0b\
-program-end\x03\0\x09\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0c\x04\
-units\x06passed\x7f\x04\0\x06judged\x03\0\x0d\x01m\x04\x06passed\x06failed\x0cin\
-conclusive\x0ano-samples\x04\0\x10threshold-status\x03\0\x0f\x01ks\x01r\x04\x06s\
-tatus\x10\x08measured\x0c\x04units\x0bexplanation\x11\x04\0\x0aevaluation\x03\0\x12\
-\x01r\x03\x0aexpressions\x06metric\x11\x09can-abort\x7f\x04\0\x0drun-threshold\x03\
-\0\x14\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-n\
-sw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x16\x01r\x06\x09scheduledw\x06faile\
-dw\x0anever-sentw\x0bp50-seconds\x0c\x0bp99-seconds\x0c\x13longest-gap-seconds\x0c\
-\x04\0\x0drequest-stats\x03\0\x18\x01r\x04\x08baseline\x19\x08measured\x19\x08wo\
-rsened\x06\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x1a\x01r\x03\x09components\
-\x10baseline-seconds\x0c\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x1c\x01\
-r\x03\x08severitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0\x1e\x01\
-p\x1d\x01p\x1f\x01r\x08\x0acomponents\x20\x05cause\x11\x0bcause-shareu\x14is-gen\
-erator-limited\x7f\x09breakdowns\x0bexplanations\x0fserver-pressure\x11\x08findi\
-ngs!\x04\0\x09diagnosis\x03\0\"\x01i\x0b\x01j\x01$\x01\x01\x01@\x02\x07command\x06\
-\x06expand\x7f\0%\x04\0\x15[static]program.start\x01&\x01h\x0b\x01j\x01\x0a\x01\x01\
-\x01@\x02\x04self'\x0atimeout-msw\0(\x04\0\x14[method]program.wait\x01)\x01j\x01\
-s\x01\x01\x01@\x01\x04paths\0*\x04\0\x09read-file\x01+\x01@\0\0\x08\x04\0\x0edes\
-cribe-setup\x01,\x01j\0\x01\x01\x01@\0\0-\x04\0\x0bapply-setup\x01.\x01@\0\x01\0\
-\x04\0\x0bstart-setup\x01/\x04\0\x11start-measurement\x01/\x04\0\x0dstart-cleanu\
-p\x01/\x01@\x02\x07command\x06\x06expand\x7f\0-\x04\0\x10validate-command\x010\x01\
-@\0\0w\x04\0\x06now-ns\x011\x01@\x01\x02msw\0-\x04\0\x05sleep\x012\x04\0\x14slee\
-p-unless-stalled\x012\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progre\
-ss\x013\x01@\x01\x04texts\x01\0\x04\0\x08describe\x014\x01@\x02\x04names\x05valu\
-es\x01\0\x04\0\x0breport-fact\x015\x01p\x03\x01@\x04\x04names\x05valueu\x04units\
-\x06labels6\x01\0\x04\0\x0dreport-metric\x017\x01pw\x01@\x03\x04names\x06labels6\
-\x09values-ns8\x01\0\x04\0\x13report-distribution\x019\x01h\x05\x01k:\x01p\x0e\x01\
-j\x01<\x01\x01\x01@\x03\x04parts\x06limits\x06\x05since;\0=\x04\0\x05judge\x01>\x01\
-p\x13\x01j\x01?\x01\x01\x01@\x03\x04parts\x0athresholds\x06\x05since;\0\xc0\0\x04\
-\0\x08evaluate\x01A\x01p\x15\x01@\0\0\xc2\0\x04\0\x0athresholds\x01C\x01@\x01\x07\
-subjects\x01\0\x04\0\x12announce-threshold\x01D\x04\0\x12withdraw-threshold\x01D\
-\x01@\x03\x07subjects\x06status\x10\x07messages\x01\0\x04\0\x10report-threshold\x01\
-E\x01@\x02\x04parts\x0athresholds\x06\0-\x04\0\x07monitor\x01F\x01p\x17\x01@\x01\
-\x04parts\0\xc7\0\x04\0\x07seconds\x01H\x01j\x01\x1b\x01\x01\x01@\x02\x04parts\x08\
-baselines\0\xc9\0\x04\0\x06impact\x01J\x01j\x01#\x01\x01\x01@\x02\x04parts\x08ba\
-seline\x11\0\xcb\0\x04\0\x08diagnose\x01L\x01@\x02\x04loads\x09diagnosis#\x01\0\x04\
-\0\x10report-diagnosis\x01M\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01N\x01\
-@\x03\x04names\x06labels6\x04texts\x01\0\x04\0\x0freport-document\x01O\x01@\x03\x08\
-severitys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01P\x01@\x04\x07su\
-bjects\x08severitys\x04codes\x07messages\x01\0\x04\0\x14report-finding-about\x01\
-Q\x03\0\x19kperf:benchmark/run@0.1.8\x05\x0c\x02\x03\0\x07\x04kind\x02\x03\0\x07\
-\x05scope\x02\x03\0\x09\x10threshold-status\x01B{\x02\x03\x02\x01\x03\x04\0\x07f\
-ailure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0d\x04\
-\0\x04kind\x03\0\x04\x02\x03\x02\x01\x0e\x04\0\x05scope\x03\0\x06\x02\x03\x02\x01\
-\x0f\x04\0\x10threshold-status\x03\0\x08\x01r\x03\x04paths\x02ops\x05values\x04\0\
-\x05check\x03\0\x0a\x01p\x0b\x01r\x04\x04names\x06checks\x0c\x0bon-deletion\x7f\x08\
-api-times\x04\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x05\
-\x06within\x07\x0amilestones\x0f\x07capture\x10\x04\0\x0ftracker-options\x03\0\x11\
-\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x13\x01p\x14\x01r\x06\
-\x04seenw\x07presentw\x0amilestones\x15\x06eventsw\x0areconnectsw\x07relistsw\x04\
-\0\x0etracker-counts\x03\0\x16\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\
-\x7f\x04\0\x05stamp\x03\0\x18\x01p\x19\x01r\x07\x09namespaces\x04names\x03uids\x07\
-sent-nsw\x0banswered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\
-\x01r\x04\x0breceived-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09tim\
-estamp\x03\0\x1d\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-st\
-art-nsw\x07sent-nsw\x0bresponse-nsw\x0atimestamps\x1f\x08captures\x10\x04\0\x0do\
-bject-record\x03\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0f\
-bounded-latency\x03\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07unti\
-med\x01$\0\x07pending\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01\
-r\x03\x06plurals\x08since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\
-\x01k(\x01r\x04\x07objects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flate\
-ncy-samples\x03\0+\x01r\x02\x0aarrival-nsw\x06sample&\x04\0\x0eobject-latency\x03\
-\0-\x04\0\x10latency-recorder\x03\x01\x01q\x02\x0apercentile\x01u\0\x04mean\0\0\x04\
-\0\x09statistic\x03\00\x01r\x03\x04names\x09statistic1\x08limit-nsw\x04\0\x11lat\
-ency-threshold\x03\02\x01r\x02\x06status\x09\x07messages\x04\0\x10threshold-resu\
-lt\x03\04\x01r\x03\x07sent-nsw\x0banswered-nsw\x0agenerationw\x04\0\x0cwrite-tim\
-ing\x03\06\x01k7\x01r\x02\x07updated8\x07deleted8\x04\0\x0dobject-writes\x03\09\x01\
-p\x7f\x01r\x08\x09namespaces\x04names\x03uids\x0breceived-nsw\x05exact\x7f\x07de\
-leted\x7f\x09satisfied;\x08captures\x10\x04\0\x0cobject-event\x03\0<\x04\0\x07tr\
-acker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
-p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0?\x01p\x03\x01i/\
-\x01j\x01\xc2\0\x01\x01\x01@\x02\x04names\x06labels\xc1\0\0\xc3\0\x04\0\x1e[stat\
-ic]latency-recorder.start\x01D\x01h/\x01p.\x01j\0\x01\x01\x01@\x04\x04self\xc5\0\
-\x05ended\xc6\0\x07pending\xc6\0\x07plannedw\0\xc7\0\x04\0\x1f[method]latency-re\
-corder.update\x01H\x01j\x01\xc0\0\x01\x01\x01@\x01\x04self\xc5\0\0\xc9\0\x04\0\x1f\
-[method]latency-recorder.finish\x01J\x01i>\x01j\x01\xcb\0\x01\x01\x01@\x01\x07op\
-tions\x12\0\xcc\0\x04\0\x15[static]tracker.start\x01M\x01h>\x01@\x01\x04self\xce\
-\0\0\x17\x04\0\x16[method]tracker.counts\x01O\x01@\x04\x04self\xce\0\x09mileston\
-es\x05countw\x0atimeout-msw\0\xc7\0\x04\0\x14[method]tracker.wait\x01P\x01p\x1c\x01\
-@\x02\x04self\xce\0\x06offsetw\0\xd1\0\x04\0\x17[method]tracker.objects\x01R\x01\
-p!\x01@\x02\x04self\xce\0\x06offsetw\0\xd3\0\x04\0\x17[method]tracker.records\x01\
-T\x01p:\x01@\x02\x04self\xce\0\x06offsetw\0\xd5\0\x04\0\x16[method]tracker.write\
-s\x01V\x01ks\x01@\x06\x04self\xce\0\x04names\x04part\xd7\0\x07requests\x09milest\
-ones\x07plannedw\0\xc7\0\x04\0\x1f[method]tracker.monitor-latency\x01X\x01@\x06\x04\
-self\xce\0\x04names\x06labels\xc1\0\x04froms\x02tos\x05clocks\0\xc9\0\x04\0\x1e[\
-method]tracker.report-latency\x01Y\x01j\x01,\x01\x01\x01@\x04\x04self\xce\0\x04f\
-roms\x02tos\x05clocks\0\xda\0\x04\0\x17[method]tracker.samples\x01[\x01pw\x01j\x01\
-\xdc\0\x01\x01\x01@\x04\x04self\xce\0\x04froms\x02tos\x05clocks\0\xdd\0\x04\0\x18\
-[method]tracker.arrivals\x01^\x01p=\x01j\x01\xdf\0\x01\x01\x01@\x01\x04self\xce\0\
-\0\xe0\0\x04\0\x16[method]tracker.events\x01a\x01@\x01\x04self\xce\0\x01\0\x04\0\
-\x1e[method]tracker.report-objects\x01b\x04\0\x14[method]tracker.stop\x01b\x01@\x03\
-\x04names\x06labels\xc1\0\x07samples,\0\xc0\0\x04\0\x10report-latencies\x01c\x01\
-@\x04\x04names\x06labels\xc1\0\x07samples,\x0barrivals-ns\xdc\0\0\xc0\0\x04\0\x1b\
-report-latencies-by-arrival\x01d\x01p3\x01p5\x01@\x02\x07samples,\x0athresholds\xe5\
-\0\0\xe6\0\x04\0\x12evaluate-latencies\x01g\x03\0\x1ekperf:benchmark/tracking@0.\
-1.8\x05\x10\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04se\
-ntw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\
-\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05ph\
-ase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runne\
-rsy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01\
-@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\
-\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\
-\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07pro\
-files\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@\
-0.1.8\x05\x11\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\
-\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0ame\
-mory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\
-\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0b\
-delete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.8\x05\x12\x01B\x0b\x02\x03\
-\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
-\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01\
-j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20\
-kperf:benchmark/prometheus@0.1.8\x05\x13\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05l\
-abel\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07hea\
-ders\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\
-\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\
-\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\
-\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\
-\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-conte\
-xt\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\x06status\x0a\x0aserv\
-ice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08out\
-comes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.1\x05\x14\x04\04kperf:sdk/e\
-verything-with-all-of-its-exports-removed\x04\0\x0b0\x01\0*everything-with-all-o\
-f-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-com\
-ponent\x070.262.0\x10wit-bindgen-rust\x060.63.0";
+ds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01kw\x01r\x02\x06due-nsw\x09killed-ns\x09\
+\x04\0\x07restart\x03\0\x0a\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-e\
+nd\x03\0\x0c\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0f\x04units\x06\
+passed\x7f\x04\0\x06judged\x03\0\x10\x01m\x04\x06passed\x06failed\x0cinconclusiv\
+e\x0ano-samples\x04\0\x10threshold-status\x03\0\x12\x01ks\x01r\x04\x06status\x13\
+\x08measured\x0f\x04units\x0bexplanation\x14\x04\0\x0aevaluation\x03\0\x15\x01r\x03\
+\x0aexpressions\x06metric\x14\x09can-abort\x7f\x04\0\x0drun-threshold\x03\0\x17\x01\
+r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresp\
+onse-p99-nsw\x04\0\x06second\x03\0\x19\x01r\x06\x09scheduledw\x06failedw\x0aneve\
+r-sentw\x0bp50-seconds\x0f\x0bp99-seconds\x0f\x13longest-gap-seconds\x0f\x04\0\x0d\
+request-stats\x03\0\x1b\x01r\x04\x08baseline\x1c\x08measured\x1c\x08worsened\x06\
+\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x1d\x01r\x03\x09components\x10baseli\
+ne-seconds\x0f\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x1f\x01r\x03\x08s\
+everitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0!\x01p\x20\x01p\"\x01\
+r\x08\x0acomponents#\x05cause\x14\x0bcause-shareu\x14is-generator-limited\x7f\x09\
+breakdowns\x0bexplanations\x0fserver-pressure\x14\x08findings$\x04\0\x09diagnosi\
+s\x03\0%\x01i\x0e\x01j\x01'\x01\x01\x01@\x02\x07command\x06\x06expand\x7f\0(\x04\
+\0\x15[static]program.start\x01)\x01h\x0e\x01j\x01\x0d\x01\x01\x01@\x02\x04self*\
+\x0atimeout-msw\0+\x04\0\x14[method]program.wait\x01,\x01j\x01s\x01\x01\x01@\x01\
+\x04paths\0-\x04\0\x09read-file\x01.\x01@\0\0\x08\x04\0\x0edescribe-setup\x01/\x01\
+j\0\x01\x01\x01@\0\00\x04\0\x0bapply-setup\x011\x01@\0\x01\0\x04\0\x0bstart-setu\
+p\x012\x04\0\x11start-measurement\x012\x04\0\x0dstart-cleanup\x012\x01k\x0b\x01@\
+\0\03\x04\0\x0fplanned-restart\x014\x01@\x02\x07command\x06\x06expand\x7f\00\x04\
+\0\x10validate-command\x015\x01@\0\0w\x04\0\x06now-ns\x016\x01@\x01\x02msw\00\x04\
+\0\x05sleep\x017\x04\0\x14sleep-unless-stalled\x017\x01@\x03\x04whats\x04donew\x05\
+totalw\x01\0\x04\0\x08progress\x018\x01@\x01\x04texts\x01\0\x04\0\x08describe\x01\
+9\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01:\x01p\x03\x01@\x04\x04\
+names\x05valueu\x04units\x06labels;\x01\0\x04\0\x0dreport-metric\x01<\x01pw\x01@\
+\x03\x04names\x06labels;\x09values-ns=\x01\0\x04\0\x13report-distribution\x01>\x01\
+h\x05\x01k?\x01p\x11\x01j\x01\xc1\0\x01\x01\x01@\x03\x04parts\x06limits\x06\x05s\
+ince\xc0\0\0\xc2\0\x04\0\x05judge\x01C\x01p\x16\x01j\x01\xc4\0\x01\x01\x01@\x03\x04\
+parts\x0athresholds\x06\x05since\xc0\0\0\xc5\0\x04\0\x08evaluate\x01F\x01p\x18\x01\
+@\0\0\xc7\0\x04\0\x0athresholds\x01H\x01@\x01\x07subjects\x01\0\x04\0\x12announc\
+e-threshold\x01I\x04\0\x12withdraw-threshold\x01I\x01@\x03\x07subjects\x06status\
+\x13\x07messages\x01\0\x04\0\x10report-threshold\x01J\x01@\x02\x04parts\x0athres\
+holds\x06\00\x04\0\x07monitor\x01K\x01p\x1a\x01@\x01\x04parts\0\xcc\0\x04\0\x07s\
+econds\x01M\x01j\x01\x1e\x01\x01\x01@\x02\x04parts\x08baselines\0\xce\0\x04\0\x06\
+impact\x01O\x01j\x01&\x01\x01\x01@\x02\x04parts\x08baseline\x14\0\xd0\0\x04\0\x08\
+diagnose\x01Q\x01@\x02\x04loads\x09diagnosis&\x01\0\x04\0\x10report-diagnosis\x01\
+R\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01S\x01@\x03\x04names\x06label\
+s;\x04texts\x01\0\x04\0\x0freport-document\x01T\x01@\x03\x08severitys\x04codes\x07\
+messages\x01\0\x04\0\x0ereport-finding\x01U\x01@\x04\x07subjects\x08severitys\x04\
+codes\x07messages\x01\0\x04\0\x14report-finding-about\x01V\x03\0\x19kperf:benchm\
+ark/run@0.1.9\x05\x0c\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x02\x03\0\x09\
+\x10threshold-status\x01B\x85\x01\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0d\x04\0\x04kind\x03\0\
+\x04\x02\x03\x02\x01\x0e\x04\0\x05scope\x03\0\x06\x02\x03\x02\x01\x0f\x04\0\x10t\
+hreshold-status\x03\0\x08\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\
+\x0a\x01p\x0b\x01r\x04\x04names\x06checks\x0c\x0bon-deletion\x7f\x08api-times\x04\
+\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\
+\x0amilestones\x0f\x07capture\x10\x04\0\x0ftracker-options\x03\0\x11\x01r\x02\x04\
+names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x13\x01p\x14\x01r\x06\x04seenw\x07\
+presentw\x0amilestones\x15\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracke\
+r-counts\x03\0\x16\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
+stamp\x03\0\x18\x01p\x19\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
+answered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\x01r\x04\x0b\
+received-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09timestamp\x03\0\x1d\
+\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-start-nsw\x07sent-\
+nsw\x0bresponse-nsw\x0atimestamps\x1f\x08captures\x10\x04\0\x0dobject-record\x03\
+\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0fbounded-latency\x03\
+\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07untimed\x01$\0\x07pendi\
+ng\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01r\x03\x06plurals\x08\
+since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\x01k(\x01r\x04\x07o\
+bjects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flatency-samples\x03\0+\x01\
+r\x02\x0aarrival-nsw\x06sample&\x04\0\x0eobject-latency\x03\0-\x04\0\x10latency-\
+recorder\x03\x01\x01r\x03\x04names\x0aarrival-nsw\x06sample&\x04\0\x0dnamed-late\
+ncy\x03\00\x01p\x03\x01p1\x01r\x06\x09namespaces\x04names\x06labels2\x08start-ns\
+w\x09latencies3\x07outcomes\x04\0\x0dobject-result\x03\04\x01q\x02\x0apercentile\
+\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\06\x01r\x03\x04names\x09statistic7\x08\
+limit-nsw\x04\0\x11latency-threshold\x03\08\x01r\x02\x06status\x09\x07messages\x04\
+\0\x10threshold-result\x03\0:\x01r\x03\x07sent-nsw\x0banswered-nsw\x0ageneration\
+w\x04\0\x0cwrite-timing\x03\0<\x01k=\x01r\x02\x07updated>\x07deleted>\x04\0\x0do\
+bject-writes\x03\0?\x01p\x7f\x01r\x08\x09namespaces\x04names\x03uids\x0breceived\
+-nsw\x05exact\x7f\x07deleted\x7f\x09satisfied\xc1\0\x08captures\x10\x04\0\x0cobj\
+ect-event\x03\0B\x04\0\x07tracker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-\
+nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07\
+latency\x03\0E\x01i/\x01j\x01\xc7\0\x01\x01\x01@\x02\x04names\x06labels2\0\xc8\0\
+\x04\0\x1e[static]latency-recorder.start\x01I\x01h/\x01p.\x01j\0\x01\x01\x01@\x04\
+\x04self\xca\0\x05ended\xcb\0\x07pending\xcb\0\x07plannedw\0\xcc\0\x04\0\x1f[met\
+hod]latency-recorder.update\x01M\x01j\x01\xc6\0\x01\x01\x01@\x01\x04self\xca\0\0\
+\xce\0\x04\0\x1f[method]latency-recorder.finish\x01O\x01iD\x01j\x01\xd0\0\x01\x01\
+\x01@\x01\x07options\x12\0\xd1\0\x04\0\x15[static]tracker.start\x01R\x01hD\x01@\x01\
+\x04self\xd3\0\0\x17\x04\0\x16[method]tracker.counts\x01T\x01@\x04\x04self\xd3\0\
+\x09milestones\x05countw\x0atimeout-msw\0\xcc\0\x04\0\x14[method]tracker.wait\x01\
+U\x01p\x1c\x01@\x02\x04self\xd3\0\x06offsetw\0\xd6\0\x04\0\x17[method]tracker.ob\
+jects\x01W\x01p!\x01@\x02\x04self\xd3\0\x06offsetw\0\xd8\0\x04\0\x17[method]trac\
+ker.records\x01Y\x01p\xc0\0\x01@\x02\x04self\xd3\0\x06offsetw\0\xda\0\x04\0\x16[\
+method]tracker.writes\x01[\x01ks\x01@\x06\x04self\xd3\0\x04names\x04part\xdc\0\x07\
+requests\x09milestones\x07plannedw\0\xcc\0\x04\0\x1f[method]tracker.monitor-late\
+ncy\x01]\x01@\x06\x04self\xd3\0\x04names\x06labels2\x04froms\x02tos\x05clocks\0\xce\
+\0\x04\0\x1e[method]tracker.report-latency\x01^\x01j\x01,\x01\x01\x01@\x04\x04se\
+lf\xd3\0\x04froms\x02tos\x05clocks\0\xdf\0\x04\0\x17[method]tracker.samples\x01`\
+\x01pw\x01j\x01\xe1\0\x01\x01\x01@\x04\x04self\xd3\0\x04froms\x02tos\x05clocks\0\
+\xe2\0\x04\0\x18[method]tracker.arrivals\x01c\x01p\xc3\0\x01j\x01\xe4\0\x01\x01\x01\
+@\x01\x04self\xd3\0\0\xe5\0\x04\0\x16[method]tracker.events\x01f\x01@\x01\x04sel\
+f\xd3\0\x01\0\x04\0\x1e[method]tracker.report-objects\x01g\x01@\x03\x04self\xd3\0\
+\x06labels2\x04goals\x01\0\x04\0\x1e[method]tracker.report-results\x01h\x04\0\x14\
+[method]tracker.stop\x01g\x01@\x03\x04names\x06labels2\x07samples,\0\xc6\0\x04\0\
+\x10report-latencies\x01i\x01@\x04\x04names\x06labels2\x07samples,\x0barrivals-n\
+s\xe1\0\0\xc6\0\x04\0\x1breport-latencies-by-arrival\x01j\x01p5\x01@\x01\x07obje\
+cts\xeb\0\x01\0\x04\0\x15report-object-results\x01l\x01p9\x01p;\x01@\x02\x07samp\
+les,\x0athresholds\xed\0\0\xee\0\x04\0\x12evaluate-latencies\x01o\x03\0\x1ekperf\
+:benchmark/tracking@0.1.9\x05\x10\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
+\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0f\
+response-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\
+\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07p\
+rofiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\
+\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.en\
+ded-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[met\
+hod]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\
+\x04names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf\
+:benchmark/load@0.1.9\x05\x11\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\
+\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05no\
+desy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01\
+j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04nam\
+es\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.9\x05\x12\
+\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
+\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\
+\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05quer\
+y\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.9\x05\x13\x01B\x12\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06meth\
+ods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\
+\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\
+\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-l\
+en\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05\
+batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\
+\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\
+\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05\
+extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.1\x05\
+\x14\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x15\x04\0\x0bplugin-inf\
+o\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/identity@0.\
+1.0\x05\x16\x02\x03\0\x0e\x08template\x02\x03\0\x0e\x05batch\x02\x03\0\x0e\x0cop\
+en-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\
+\x17\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x18\x04\0\x05batch\x03\0\x04\x02\
+\x03\x02\x01\x19\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\x01p\x03\
+\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\0\x0b\x01\
+h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13[method\
+]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06configs\0\x10\
+\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.1\x05\x1a\x02\x03\0\
+\x0e\x08outcomes\x02\x03\0\x10\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\x07f\
+ailure\x03\0\0\x02\x03\x02\x01\x1b\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\x1c\
+\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07r\
+esults\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.1\
+\x05\x1d\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x1c\
+\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
+sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
+ls@0.1.1\x05\x1e\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+\x01\x18\x04\0\x05batch\x03\0\x02\x02\x03\x02\x01\x1c\x04\0\x06source\x03\0\x04\x01\
+p}\x01r\x07\x03tagw\x08templatey\x06statusy\x0berror-classs\x0aservice-nsw\x04si\
+zew\x08captured\x06\x04\0\x0cstep-outcome\x03\0\x07\x01r\x02\x07request\x03\x08d\
+elay-usw\x04\0\x04step\x03\0\x09\x01q\x03\x04send\x01\x0a\0\x07succeed\0\0\x04fa\
+il\x01s\0\x04\0\x06action\x03\0\x0b\x01h\x05\x01j\x01\x0c\x01\x01\x01@\x02\x08re\
+quests\x0d\x07outcome\x08\0\x0e\x04\0\x07advance\x01\x0f\x04\0\x1ekperf:workload\
+/workflows@0.1.1\x05\x1f\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09\
+sink-kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\
+\x07context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\
+\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\
+\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\x20\x01B\x0f\x02\x03\x02\x01\x03\x04\
+\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\
+\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0b\
+run-context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
+\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
+\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
+enchmark@0.1.9\x05!\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
+\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09arg\
+uments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
+protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
+\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06server\x07\x06client\x07\
+\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client-at-a-time\x7f\x0cmes\
+h-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\
+\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06signals\x09timed-out\
+\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05\
+valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01\
+@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\
+\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:to\
+ol/tool@0.1.0\x05\"\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\0\x0aeveryth\
+ing\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.262.0\x10\
+wit-bindgen-rust\x060.63.0";
+  };
+  )
+}
+#[doc(inline)]
+pub use __export_everything_impl as export;
+
+#[cfg(target_arch = "wasm32")]
+#[unsafe(link_section = "component-type:wit-bindgen:0.63.0:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
+#[doc(hidden)]
+#[allow(clippy::octal_escapes)]
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 10330] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xb9O\x01A\x02\x01A$\x01\
+B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
+es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
+ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
+:core/vocabulary@0.1.0\x05\0\x02\x03\0\0\x05label\x01B\x09\x02\x03\x02\x01\x01\x04\
+\0\x05label\x03\0\0\x01m\x05\x05trace\x05debug\x04info\x04warn\x05error\x04\0\x05\
+level\x03\0\x02\x01@\x01\x05level\x03\0\x7f\x04\0\x07enabled\x01\x04\x01p\x01\x01\
+@\x03\x05level\x03\x07messages\x06fields\x05\x01\0\x04\0\x04emit\x01\x06\x03\0\x18\
+kperf:core/logging@0.1.0\x05\x02\x02\x03\0\0\x07failure\x01B\x06\x02\x03\x02\x01\
+\x03\x04\0\x07failure\x03\0\0\x01p}\x01j\x01\x02\x01\x01\x01@\x02\x04files\x06of\
+fsetw\0\x03\x04\0\x04read\x01\x04\x03\0\x19kperf:workload/data@0.1.1\x05\x04\x01\
+B\x02\x01@\x02\x04names\x05valuew\x01\0\x04\0\x03add\x01\0\x03\0\x1dkperf:worklo\
+ad/counters@0.1.1\x05\x05\x01B\x07\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01\
+r\x02\x06plurals\x0anamespaced\x7f\x04\0\x0capi-resource\x03\0\x02\x01j\x01\x03\x01\
+\x01\x01@\x02\x0bapi-versions\x04kinds\0\x04\x04\0\x07resolve\x01\x05\x03\0\x1ek\
+perf:workload/discovery@0.1.1\x05\x06\x01B\x18\x02\x03\x02\x01\x03\x04\0\x07fail\
+ure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x04\0\x06output\x03\x01\
+\x01p\x03\x01p}\x01r\x05\x06methods\x04paths\x07headers\x05\x04body\x06\x05retry\
+\x7f\x04\0\x08delivery\x03\0\x07\x01r\x03\x06statusy\x07headers\x05\x04body\x06\x04\
+\0\x07receipt\x03\0\x09\x01h\x04\x01j\0\x01\x01\x01@\x02\x04self\x0b\x05chunk\x06\
+\0\x0c\x04\0\x14[method]output.write\x01\x0d\x01@\x01\x04self\x0b\0\x0c\x04\0\x15\
+[method]output.finish\x01\x0e\x01i\x04\x01j\x01\x0f\x01\x01\x01@\x02\x04names\x04\
+files\0\x10\x04\0\x04open\x01\x11\x01j\x01\x0a\x01\x01\x01@\x02\x04names\x07requ\
+est\x08\0\x12\x04\0\x04send\x01\x13\x03\0\x17kperf:report/sink@0.1.0\x05\x07\x01\
+B\x0c\x01py\x01pw\x01r\x05\x06series\0\x10intended-unix-us\x01\x0bresponse-ns\x01\
+\x0aservice-ns\x01\x07failure\0\x04\0\x04page\x03\0\x02\x01r\x03\x05classs\x06st\
+atusy\x07messages\x04\0\x0ffailed-exchange\x03\0\x04\x01k\x03\x01@\x03\x06report\
+y\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\x01p\x05\x01@\x02\x06reporty\x05\
+phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1akperf:report/samples@0.1.0\x05\x08\
+\x01Bi\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01r\x02\x0bapi-versions\x04kinds\x04\0\x04kind\x03\0\x04\x01r\x03\
+\x09namespaces\x0elabel-selectors\x0efield-selectors\x04\0\x05scope\x03\0\x06\x01\
+r\x02\x06plurals\x0anamespaced\x7f\x04\0\x13discovered-resource\x03\0\x08\x01r\x07\
+\x04verbs\x02of\x05\x09namespaces\x04names\x0bsubresources\x0apatch-types\x04bod\
+ys\x04\0\x09operation\x03\0\x0a\x01m\x02\x08required\x08optional\x04\0\x04need\x03\
+\0\x0c\x01p\x0b\x01r\x02\x05at-nsw\x0aoperations\x0e\x04\0\x06action\x03\0\x0f\x01\
+r\x06\x04names\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fs\
+top-on-failure\x7f\x04\0\x0cbulk-options\x03\0\x11\x01p\x03\x01ps\x01r\x08\x07ac\
+tionsw\x09succeededw\x06failedw\x06errors\x13\x08messages\x14\x09length-nsw\x0da\
+chieved-rateu\x04latew\x04\0\x0cbulk-outcome\x03\0\x15\x01r\x02\x03uids\x0agener\
+ationw\x04\0\x0ewritten-object\x03\0\x17\x01j\x01\x18\x01\x01\x01k\x19\x01r\x03\x05\
+indexw\x07sent-nsw\x07outcome\x1a\x04\0\x0caction-event\x03\0\x1b\x04\0\x04bulk\x03\
+\x01\x04\0\x07webhook\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-t\
+imes\x03\0\x1f\x01p}\x01r\x03\x08begin-nsw\x06end-nsw\x04body!\x04\0\x05reply\x03\
+\0\"\x04\0\x04call\x03\x01\x01i\x1d\x01@\x01\x07options\x12\0%\x04\0\x11[constru\
+ctor]bulk\x01&\x04\0\x17[static]bulk.unmeasured\x01&\x01h\x1d\x01p\x10\x01j\0\x01\
+\x01\x01@\x02\x04self'\x07actions(\0)\x04\0\x11[method]bulk.push\x01*\x01p\x1c\x01\
+j\x01+\x01\x01\x01@\x01\x04self'\0,\x04\0\x13[method]bulk.events\x01-\x01j\x01\x16\
+\x01\x01\x01@\x01\x04self'\0.\x04\0\x13[method]bulk.finish\x01/\x01i\x1e\x01j\x01\
+0\x01\x01\x01@\x01\x07addresss\01\x04\0\x15[static]webhook.start\x012\x01h\x1e\x01\
+@\x01\x04self3\0s\x04\0\x1d[method]webhook.client-config\x014\x01@\x02\x04self3\x02\
+msw\x01\0\x04\0\x15[method]webhook.delay\x015\x01@\x01\x04self3\0w\x04\0\x15[met\
+hod]webhook.calls\x016\x01i$\x01j\x017\x01\x01\x01@\x02\x04paths\x05times\x20\08\
+\x04\0\x12[static]call.fetch\x019\x01@\x02\x03urls\x05times\x20\08\x04\0\x16[sta\
+tic]call.fetch-url\x01:\x01@\x05\x09namespaces\x03pods\x09containers\x07command\x14\
+\x05times\x20\08\x04\0\x11[static]call.exec\x01;\x01h$\x01k#\x01j\x01=\x01\x01\x01\
+@\x02\x04self<\x0atimeout-msw\0>\x04\0\x11[method]call.next\x01?\x01j\x01\x09\x01\
+\x01\x01@\x01\x02of\x05\0\xc0\0\x04\0\x08discover\x01A\x01@\x02\x04names\x06labe\
+ls\x13\0)\x04\0\x10create-namespace\x01B\x01@\x01\x04names\0)\x04\0\x10delete-na\
+mespace\x01C\x01@\x02\x05names\x14\x0atimeout-msw\0)\x04\0\x14wait-namespaces-go\
+ne\x01D\x01j\x01s\x01\x01\x01@\x01\x08manifests\0\xc5\0\x04\0\x06create\x01F\x04\
+\0\x05apply\x01F\x01@\x03\x02of\x05\x09namespaces\x04names\0\xc5\0\x04\0\x03get\x01\
+G\x01j\x01\x14\x01\x01\x01@\x02\x02of\x05\x06within\x07\0\xc8\0\x04\0\x04list\x01\
+I\x01@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bo\
+dys\0\xc5\0\x04\0\x05patch\x01J\x01@\x03\x02of\x05\x09namespaces\x04names\0)\x04\
+\0\x06delete\x01K\x01@\x02\x02of\x05\x06within\x07\0)\x04\0\x0adelete-all\x01L\x01\
+@\x02\x0aoperations\x0e\x04need\x0d\x01\0\x04\0\x07declare\x01M\x01@\x02\x08mani\
+fests\x05countw\x01\0\x04\0\x11declare-creations\x01N\x03\0\x1dkperf:benchmark/c\
+luster@0.1.9\x05\x09\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06\
+bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresourc\
+es\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\
+\x06labels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\
+\x01\x01p\x0b\x01ps\x01r\x02\x08measures\x0d\x08warnings\x0e\x04\0\x0bobservatio\
+n\x03\0\x0f\x04\0\x08observer\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longes\
+t-not-ready-nsw\x04\0\x09readiness\x03\0\x12\x04\0\x05probe\x03\x01\x01i\x0c\x01\
+j\x01\x15\x01\x01\x01@\0\0\x16\x04\0\x15[static]reading.start\x01\x17\x01h\x0c\x01\
+p\x08\x01j\x01\x19\x01\x01\x01@\x01\x04self\x18\0\x1a\x04\0\x18[method]reading.a\
+nswered\x01\x1b\x01j\x01\x0d\x01\x01\x01@\x01\x04self\x18\0\x1c\x04\0\x18[method\
+]reading.measures\x01\x1d\x01ks\x01i\x11\x01j\x01\x1f\x01\x01\x01@\x01\x09compon\
+ent\x1e\0\x20\x04\0\x17[static]observer.create\x01!\x01h\x11\x01j\0\x01\x01\x01@\
+\x02\x04self\"\x04part\x1e\0#\x04\0\x16[method]observer.start\x01$\x01@\x01\x04s\
+elf\"\x01\0\x04\0\x15[method]observer.stop\x01%\x01kw\x01@\x02\x04self\"\x07obje\
+cts&\0\x10\x04\0\x17[method]observer.finish\x01'\x01@\x01\x04self\"\0\x0e\x04\0\x1e\
+[method]observer.warning-codes\x01(\x01i\x14\x01j\x01)\x01\x01\x01@\x01\x08every\
+-msw\0*\x04\0\x13[static]probe.start\x01+\x01h\x14\x01@\x02\x04self,\x06paused\x7f\
+\x01\0\x04\0\x13[method]probe.pause\x01-\x01@\x01\x04self,\0\x13\x04\0\x13[metho\
+d]probe.found\x01.\x01@\x01\x0atimeout-msw\0#\x04\0\x0acheckpoint\x01/\x03\0\x1d\
+kperf:benchmark/servers@0.1.9\x05\x0a\x02\x03\0\x08\x07reading\x01Bx\x02\x03\x02\
+\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\
+\x03\x02\x01\x0b\x04\0\x07reading\x03\0\x04\x01ps\x01r\x02\x0btotal-bytesw\x04cr\
+ds\x06\x04\0\x0dsetup-summary\x03\0\x07\x01kw\x01r\x02\x06due-nsw\x09killed-ns\x09\
+\x04\0\x07restart\x03\0\x0a\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-e\
+nd\x03\0\x0c\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x0f\x04units\x06\
+passed\x7f\x04\0\x06judged\x03\0\x10\x01m\x04\x06passed\x06failed\x0cinconclusiv\
+e\x0ano-samples\x04\0\x10threshold-status\x03\0\x12\x01ks\x01r\x04\x06status\x13\
+\x08measured\x0f\x04units\x0bexplanation\x14\x04\0\x0aevaluation\x03\0\x15\x01r\x03\
+\x0aexpressions\x06metric\x14\x09can-abort\x7f\x04\0\x0drun-threshold\x03\0\x17\x01\
+r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresp\
+onse-p99-nsw\x04\0\x06second\x03\0\x19\x01r\x06\x09scheduledw\x06failedw\x0aneve\
+r-sentw\x0bp50-seconds\x0f\x0bp99-seconds\x0f\x13longest-gap-seconds\x0f\x04\0\x0d\
+request-stats\x03\0\x1b\x01r\x04\x08baseline\x1c\x08measured\x1c\x08worsened\x06\
+\x08is-valid\x7f\x04\0\x0bload-impact\x03\0\x1d\x01r\x03\x09components\x10baseli\
+ne-seconds\x0f\x0dadded-secondsu\x04\0\x0ecomponent-time\x03\0\x1f\x01r\x03\x08s\
+everitys\x04codes\x07messages\x04\0\x11diagnosis-finding\x03\0!\x01p\x20\x01p\"\x01\
+r\x08\x0acomponents#\x05cause\x14\x0bcause-shareu\x14is-generator-limited\x7f\x09\
+breakdowns\x0bexplanations\x0fserver-pressure\x14\x08findings$\x04\0\x09diagnosi\
+s\x03\0%\x01i\x0e\x01j\x01'\x01\x01\x01@\x02\x07command\x06\x06expand\x7f\0(\x04\
+\0\x15[static]program.start\x01)\x01h\x0e\x01j\x01\x0d\x01\x01\x01@\x02\x04self*\
+\x0atimeout-msw\0+\x04\0\x14[method]program.wait\x01,\x01j\x01s\x01\x01\x01@\x01\
+\x04paths\0-\x04\0\x09read-file\x01.\x01@\0\0\x08\x04\0\x0edescribe-setup\x01/\x01\
+j\0\x01\x01\x01@\0\00\x04\0\x0bapply-setup\x011\x01@\0\x01\0\x04\0\x0bstart-setu\
+p\x012\x04\0\x11start-measurement\x012\x04\0\x0dstart-cleanup\x012\x01k\x0b\x01@\
+\0\03\x04\0\x0fplanned-restart\x014\x01@\x02\x07command\x06\x06expand\x7f\00\x04\
+\0\x10validate-command\x015\x01@\0\0w\x04\0\x06now-ns\x016\x01@\x01\x02msw\00\x04\
+\0\x05sleep\x017\x04\0\x14sleep-unless-stalled\x017\x01@\x03\x04whats\x04donew\x05\
+totalw\x01\0\x04\0\x08progress\x018\x01@\x01\x04texts\x01\0\x04\0\x08describe\x01\
+9\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01:\x01p\x03\x01@\x04\x04\
+names\x05valueu\x04units\x06labels;\x01\0\x04\0\x0dreport-metric\x01<\x01pw\x01@\
+\x03\x04names\x06labels;\x09values-ns=\x01\0\x04\0\x13report-distribution\x01>\x01\
+h\x05\x01k?\x01p\x11\x01j\x01\xc1\0\x01\x01\x01@\x03\x04parts\x06limits\x06\x05s\
+ince\xc0\0\0\xc2\0\x04\0\x05judge\x01C\x01p\x16\x01j\x01\xc4\0\x01\x01\x01@\x03\x04\
+parts\x0athresholds\x06\x05since\xc0\0\0\xc5\0\x04\0\x08evaluate\x01F\x01p\x18\x01\
+@\0\0\xc7\0\x04\0\x0athresholds\x01H\x01@\x01\x07subjects\x01\0\x04\0\x12announc\
+e-threshold\x01I\x04\0\x12withdraw-threshold\x01I\x01@\x03\x07subjects\x06status\
+\x13\x07messages\x01\0\x04\0\x10report-threshold\x01J\x01@\x02\x04parts\x0athres\
+holds\x06\00\x04\0\x07monitor\x01K\x01p\x1a\x01@\x01\x04parts\0\xcc\0\x04\0\x07s\
+econds\x01M\x01j\x01\x1e\x01\x01\x01@\x02\x04parts\x08baselines\0\xce\0\x04\0\x06\
+impact\x01O\x01j\x01&\x01\x01\x01@\x02\x04parts\x08baseline\x14\0\xd0\0\x04\0\x08\
+diagnose\x01Q\x01@\x02\x04loads\x09diagnosis&\x01\0\x04\0\x10report-diagnosis\x01\
+R\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01S\x01@\x03\x04names\x06label\
+s;\x04texts\x01\0\x04\0\x0freport-document\x01T\x01@\x03\x08severitys\x04codes\x07\
+messages\x01\0\x04\0\x0ereport-finding\x01U\x01@\x04\x07subjects\x08severitys\x04\
+codes\x07messages\x01\0\x04\0\x14report-finding-about\x01V\x03\0\x19kperf:benchm\
+ark/run@0.1.9\x05\x0c\x02\x03\0\x07\x04kind\x02\x03\0\x07\x05scope\x02\x03\0\x09\
+\x10threshold-status\x01B\x85\x01\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0d\x04\0\x04kind\x03\0\
+\x04\x02\x03\x02\x01\x0e\x04\0\x05scope\x03\0\x06\x02\x03\x02\x01\x0f\x04\0\x10t\
+hreshold-status\x03\0\x08\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\0\
+\x0a\x01p\x0b\x01r\x04\x04names\x06checks\x0c\x0bon-deletion\x7f\x08api-times\x04\
+\0\x09milestone\x03\0\x0d\x01p\x0e\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\
+\x0amilestones\x0f\x07capture\x10\x04\0\x0ftracker-options\x03\0\x11\x01r\x02\x04\
+names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x13\x01p\x14\x01r\x06\x04seenw\x07\
+presentw\x0amilestones\x15\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracke\
+r-counts\x03\0\x16\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
+stamp\x03\0\x18\x01p\x19\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
+answered-nsw\x06stamps\x1a\x08captures\x10\x04\0\x07tracked\x03\0\x1b\x01r\x04\x0b\
+received-nsw\x08burst-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x09timestamp\x03\0\x1d\
+\x01p\x1e\x01r\x08\x09namespaces\x04names\x03uids\x11earliest-start-nsw\x07sent-\
+nsw\x0bresponse-nsw\x0atimestamps\x1f\x08captures\x10\x04\0\x0dobject-record\x03\
+\0\x20\x01r\x03\x08value-nsw\x08lower-nsw\x08upper-nsw\x04\0\x0fbounded-latency\x03\
+\0\"\x01kw\x01q\x05\x05exact\x01w\0\x07bounded\x01#\0\x07untimed\x01$\0\x07pendi\
+ng\x01w\0\x0aunfinished\0\0\x04\0\x0elatency-sample\x03\0%\x01r\x03\x06plurals\x08\
+since-nsw\x0bis-filtered\x7f\x04\0\x09creations\x03\0'\x01p&\x01k(\x01r\x04\x07o\
+bjects)\x09uncreatedw\x06failedw\x09creations*\x04\0\x0flatency-samples\x03\0+\x01\
+r\x02\x0aarrival-nsw\x06sample&\x04\0\x0eobject-latency\x03\0-\x04\0\x10latency-\
+recorder\x03\x01\x01r\x03\x04names\x0aarrival-nsw\x06sample&\x04\0\x0dnamed-late\
+ncy\x03\00\x01p\x03\x01p1\x01r\x06\x09namespaces\x04names\x06labels2\x08start-ns\
+w\x09latencies3\x07outcomes\x04\0\x0dobject-result\x03\04\x01q\x02\x0apercentile\
+\x01u\0\x04mean\0\0\x04\0\x09statistic\x03\06\x01r\x03\x04names\x09statistic7\x08\
+limit-nsw\x04\0\x11latency-threshold\x03\08\x01r\x02\x06status\x09\x07messages\x04\
+\0\x10threshold-result\x03\0:\x01r\x03\x07sent-nsw\x0banswered-nsw\x0ageneration\
+w\x04\0\x0cwrite-timing\x03\0<\x01k=\x01r\x02\x07updated>\x07deleted>\x04\0\x0do\
+bject-writes\x03\0?\x01p\x7f\x01r\x08\x09namespaces\x04names\x03uids\x0breceived\
+-nsw\x05exact\x7f\x07deleted\x7f\x09satisfied\xc1\0\x08captures\x10\x04\0\x0cobj\
+ect-event\x03\0B\x04\0\x07tracker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-\
+nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07\
+latency\x03\0E\x01i/\x01j\x01\xc7\0\x01\x01\x01@\x02\x04names\x06labels2\0\xc8\0\
+\x04\0\x1e[static]latency-recorder.start\x01I\x01h/\x01p.\x01j\0\x01\x01\x01@\x04\
+\x04self\xca\0\x05ended\xcb\0\x07pending\xcb\0\x07plannedw\0\xcc\0\x04\0\x1f[met\
+hod]latency-recorder.update\x01M\x01j\x01\xc6\0\x01\x01\x01@\x01\x04self\xca\0\0\
+\xce\0\x04\0\x1f[method]latency-recorder.finish\x01O\x01iD\x01j\x01\xd0\0\x01\x01\
+\x01@\x01\x07options\x12\0\xd1\0\x04\0\x15[static]tracker.start\x01R\x01hD\x01@\x01\
+\x04self\xd3\0\0\x17\x04\0\x16[method]tracker.counts\x01T\x01@\x04\x04self\xd3\0\
+\x09milestones\x05countw\x0atimeout-msw\0\xcc\0\x04\0\x14[method]tracker.wait\x01\
+U\x01p\x1c\x01@\x02\x04self\xd3\0\x06offsetw\0\xd6\0\x04\0\x17[method]tracker.ob\
+jects\x01W\x01p!\x01@\x02\x04self\xd3\0\x06offsetw\0\xd8\0\x04\0\x17[method]trac\
+ker.records\x01Y\x01p\xc0\0\x01@\x02\x04self\xd3\0\x06offsetw\0\xda\0\x04\0\x16[\
+method]tracker.writes\x01[\x01ks\x01@\x06\x04self\xd3\0\x04names\x04part\xdc\0\x07\
+requests\x09milestones\x07plannedw\0\xcc\0\x04\0\x1f[method]tracker.monitor-late\
+ncy\x01]\x01@\x06\x04self\xd3\0\x04names\x06labels2\x04froms\x02tos\x05clocks\0\xce\
+\0\x04\0\x1e[method]tracker.report-latency\x01^\x01j\x01,\x01\x01\x01@\x04\x04se\
+lf\xd3\0\x04froms\x02tos\x05clocks\0\xdf\0\x04\0\x17[method]tracker.samples\x01`\
+\x01pw\x01j\x01\xe1\0\x01\x01\x01@\x04\x04self\xd3\0\x04froms\x02tos\x05clocks\0\
+\xe2\0\x04\0\x18[method]tracker.arrivals\x01c\x01p\xc3\0\x01j\x01\xe4\0\x01\x01\x01\
+@\x01\x04self\xd3\0\0\xe5\0\x04\0\x16[method]tracker.events\x01f\x01@\x01\x04sel\
+f\xd3\0\x01\0\x04\0\x1e[method]tracker.report-objects\x01g\x01@\x03\x04self\xd3\0\
+\x06labels2\x04goals\x01\0\x04\0\x1e[method]tracker.report-results\x01h\x04\0\x14\
+[method]tracker.stop\x01g\x01@\x03\x04names\x06labels2\x07samples,\0\xc6\0\x04\0\
+\x10report-latencies\x01i\x01@\x04\x04names\x06labels2\x07samples,\x0barrivals-n\
+s\xe1\0\0\xc6\0\x04\0\x1breport-latencies-by-arrival\x01j\x01p5\x01@\x01\x07obje\
+cts\xeb\0\x01\0\x04\0\x15report-object-results\x01l\x01p9\x01p;\x01@\x02\x07samp\
+les,\x0athresholds\xed\0\0\xee\0\x04\0\x12evaluate-latencies\x01o\x03\0\x1ekperf\
+:benchmark/tracking@0.1.9\x05\x10\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
+\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieved-rateu\x0f\
+response-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\
+\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07p\
+rofiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\
+\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.en\
+ded-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[met\
+hod]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\
+\x04names\x07profiles\x07runnersy\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf\
+:benchmark/load@0.1.9\x05\x11\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\
+\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05no\
+desy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01\
+j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04nam\
+es\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.9\x05\x12\
+\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
+\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\
+\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05quer\
+y\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.9\x05\x13\x01B\x12\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06meth\
+ods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\
+\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\
+\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-l\
+en\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05\
+batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\
+\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\
+\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05\
+extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.1\x05\
+\x14\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\x0b0\x01\0\
+*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cproce\
+ssed-by\x02\x0dwit-component\x070.262.0\x10wit-bindgen-rust\x060.63.0";
 
 #[inline(never)]
 #[doc(hidden)]

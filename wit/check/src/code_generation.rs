@@ -22,20 +22,20 @@ const COMBINED_WORLD: &str = "
         import kperf:workload/discovery@0.1.1;
         import kperf:report/sink@0.1.0;
         import kperf:report/samples@0.1.0;
-        import kperf:benchmark/cluster@0.1.8;
-        import kperf:benchmark/tracking@0.1.8;
-        import kperf:benchmark/load@0.1.8;
-        import kperf:benchmark/nodes@0.1.8;
-        import kperf:benchmark/servers@0.1.8;
-        import kperf:benchmark/prometheus@0.1.8;
-        import kperf:benchmark/run@0.1.8;
+        import kperf:benchmark/cluster@0.1.9;
+        import kperf:benchmark/tracking@0.1.9;
+        import kperf:benchmark/load@0.1.9;
+        import kperf:benchmark/nodes@0.1.9;
+        import kperf:benchmark/servers@0.1.9;
+        import kperf:benchmark/prometheus@0.1.9;
+        import kperf:benchmark/run@0.1.9;
         export kperf:core/identity@0.1.0;
         export kperf:workload/generator@0.1.1;
         export kperf:workload/feedback@0.1.1;
         export kperf:workload/arrivals@0.1.1;
         export kperf:workload/workflows@0.1.1;
         export kperf:report/exporter@0.1.0;
-        export kperf:benchmark/benchmark@0.1.8;
+        export kperf:benchmark/benchmark@0.1.9;
         export kperf:tool/tool@0.1.0;
     }
 ";

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -29,7 +29,8 @@ type RunContext struct {
 	// programs are `denied`.
 	DryRun bool
 	// Labels that the user gave the run. The host adds `kperf-host.io/keep` with `--keep`, `kperf-host.io/namespace` with
-	// `--namespace`, and `kperf-host.io/run-namespace` if it provides a namespace.
+	// `--namespace`, and `kperf-host.io/run-namespace` if it provides a namespace. Since 0.1.9, it adds
+	// `kperf-host.io/local-control-plane` with `--control-plane`.
 	Labels []kperf_core_vocabulary.Label
 }
 

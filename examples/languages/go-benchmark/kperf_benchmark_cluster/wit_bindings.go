@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -140,7 +140,7 @@ type ActionEvent struct {
 	Outcome witTypes.Option[witTypes.Result[WrittenObject, kperf_core_vocabulary.Failure]]
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
 // A bulk operation: many changes at a controlled rate. The host paces, sends and measures the requests. It retries 429 and
@@ -185,7 +185,7 @@ func BulkFromBorrowHandle(handleValue int32) *Bulk {
 	return &Bulk{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]webhook
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [resource-drop]webhook
 func resourceDropWebhook(handle int32)
 
 // A webhook served by the host, for measuring the impact of a slow webhook. It admits every request, and converts custom
@@ -249,7 +249,7 @@ type Reply struct {
 	Body []uint8
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [resource-drop]call
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [resource-drop]call
 func resourceDropCall(handle int32)
 
 // A request whose response is not a Kubernetes object. The host sends it in the background, without retries, and buffers the
@@ -295,7 +295,7 @@ func CallFromBorrowHandle(handleValue int32) *Call {
 	return &Call{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 discover
+//go:wasmimport kperf:benchmark/cluster@0.1.9 discover
 func wasm_import_discover(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Discover(of Kind) witTypes.Result[DiscoveredResource, kperf_core_vocabulary.Failure] {
@@ -335,7 +335,7 @@ func Discover(of Kind) witTypes.Result[DiscoveredResource, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 create-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.9 create-namespace
 func wasm_import_create_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -388,7 +388,7 @@ func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 delete-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.9 delete-namespace
 func wasm_import_delete_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -425,7 +425,7 @@ func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 wait-namespaces-gone
+//go:wasmimport kperf:benchmark/cluster@0.1.9 wait-namespaces-gone
 func wasm_import_wait_namespaces_gone(arg0 uintptr, arg1 uint32, arg2 int64, arg3 uintptr)
 
 func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -472,7 +472,7 @@ func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTyp
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 create
+//go:wasmimport kperf:benchmark/cluster@0.1.9 create
 func wasm_import_create(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -510,7 +510,7 @@ func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 apply
+//go:wasmimport kperf:benchmark/cluster@0.1.9 apply
 func wasm_import_apply(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -548,7 +548,7 @@ func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failur
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 get
+//go:wasmimport kperf:benchmark/cluster@0.1.9 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -592,7 +592,7 @@ func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_c
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 list
+//go:wasmimport kperf:benchmark/cluster@0.1.9 list
 func wasm_import_list(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary.Failure] {
@@ -644,7 +644,7 @@ func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 patch
+//go:wasmimport kperf:benchmark/cluster@0.1.9 patch
 func wasm_import_patch(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr)
 
 func Patch(of Kind, namespace string, name string, patchType string, subresource string, body string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -694,7 +694,7 @@ func Patch(of Kind, namespace string, name string, patchType string, subresource
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 delete
+//go:wasmimport kperf:benchmark/cluster@0.1.9 delete
 func wasm_import_delete(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -737,7 +737,7 @@ func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 delete-all
+//go:wasmimport kperf:benchmark/cluster@0.1.9 delete-all
 func wasm_import_delete_all(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -782,7 +782,7 @@ func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 declare
+//go:wasmimport kperf:benchmark/cluster@0.1.9 declare
 func wasm_import_declare(arg0 uintptr, arg1 uint32, arg2 int32)
 
 func Declare(operations []Operation, need Need) {
@@ -833,7 +833,7 @@ func Declare(operations []Operation, need Need) {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 declare-creations
+//go:wasmimport kperf:benchmark/cluster@0.1.9 declare-creations
 func wasm_import_declare_creations(arg0 uintptr, arg1 uint32, arg2 int64)
 
 func DeclareCreations(manifest string, count uint64) {
@@ -846,7 +846,7 @@ func DeclareCreations(manifest string, count uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [constructor]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [constructor]bulk
 func wasm_import_constructor_bulk(arg0 uintptr, arg1 uint32, arg2 float64, arg3 int32, arg4 int32, arg5 int32, arg6 int32) int32
 
 func MakeBulk(options BulkOptions) *Bulk {
@@ -872,7 +872,7 @@ func MakeBulk(options BulkOptions) *Bulk {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]bulk.unmeasured
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [static]bulk.unmeasured
 func wasm_import_static_bulk_unmeasured(arg0 uintptr, arg1 uint32, arg2 float64, arg3 int32, arg4 int32, arg5 int32, arg6 int32) int32
 
 func BulkUnmeasured(options BulkOptions) *Bulk {
@@ -898,7 +898,7 @@ func BulkUnmeasured(options BulkOptions) *Bulk {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]bulk.push
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]bulk.push
 func wasm_import_method_bulk_push(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -984,7 +984,7 @@ func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]bulk.events
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]bulk.events
 func wasm_import_method_bulk_events(arg0 int32, arg1 uintptr)
 
 func (self *Bulk) Events() witTypes.Result[[]ActionEvent, kperf_core_vocabulary.Failure] {
@@ -1058,7 +1058,7 @@ func (self *Bulk) Events() witTypes.Result[[]ActionEvent, kperf_core_vocabulary.
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]bulk.finish
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]bulk.finish
 func wasm_import_method_bulk_finish(arg0 int32, arg1 uintptr)
 
 func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Failure] {
@@ -1109,7 +1109,7 @@ func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]webhook.start
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [static]webhook.start
 func wasm_import_static_webhook_start(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabulary.Failure] {
@@ -1146,7 +1146,7 @@ func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]webhook.client-config
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]webhook.client-config
 func wasm_import_method_webhook_client_config(arg0 int32, arg1 uintptr)
 
 func (self *Webhook) ClientConfig() string {
@@ -1161,7 +1161,7 @@ func (self *Webhook) ClientConfig() string {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]webhook.delay
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]webhook.delay
 func wasm_import_method_webhook_delay(arg0 int32, arg1 int64)
 
 func (self *Webhook) Delay(ms uint64) {
@@ -1170,7 +1170,7 @@ func (self *Webhook) Delay(ms uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]webhook.calls
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]webhook.calls
 func wasm_import_method_webhook_calls(arg0 int32) int64
 
 func (self *Webhook) Calls() uint64 {
@@ -1180,7 +1180,7 @@ func (self *Webhook) Calls() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]call.fetch
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [static]call.fetch
 func wasm_import_static_call_fetch(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
 
 func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1217,7 +1217,7 @@ func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]call.fetch-url
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [static]call.fetch-url
 func wasm_import_static_call_fetch_url(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
 
 func CallFetchUrl(url string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1254,7 +1254,7 @@ func CallFetchUrl(url string, times CallTimes) witTypes.Result[*Call, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [static]call.exec
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [static]call.exec
 func wasm_import_static_call_exec(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 int64, arg9 int64, arg10 uintptr)
 
 func CallExec(namespace string, pod string, container string, command []string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
@@ -1307,7 +1307,7 @@ func CallExec(namespace string, pod string, container string, command []string, 
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.8 [method]call.next
+//go:wasmimport kperf:benchmark/cluster@0.1.9 [method]call.next
 func wasm_import_method_call_next(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Call) Next(timeoutMs uint64) witTypes.Result[witTypes.Option[Reply], kperf_core_vocabulary.Failure] {

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -42,7 +42,7 @@ type Outcome struct {
 	Reason string
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.8 [resource-drop]phase
+//go:wasmimport kperf:benchmark/load@0.1.9 [resource-drop]phase
 func resourceDropPhase(handle int32)
 
 // A load that runs in the background.
@@ -86,7 +86,7 @@ func PhaseFromBorrowHandle(handleValue int32) *Phase {
 	return &Phase{handle}
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.8 validate
+//go:wasmimport kperf:benchmark/load@0.1.9 validate
 func wasm_import_validate(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr)
 
 func Validate(name string, profile string, runners uint32) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -125,7 +125,7 @@ func Validate(name string, profile string, runners uint32) witTypes.Result[witTy
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.8 [static]phase.start
+//go:wasmimport kperf:benchmark/load@0.1.9 [static]phase.start
 func wasm_import_static_phase_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr)
 
 func PhaseStart(name string, profile string, runners uint32) witTypes.Result[*Phase, kperf_core_vocabulary.Failure] {
@@ -164,7 +164,7 @@ func PhaseStart(name string, profile string, runners uint32) witTypes.Result[*Ph
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.8 [method]phase.ended-within
+//go:wasmimport kperf:benchmark/load@0.1.9 [method]phase.ended-within
 func wasm_import_method_phase_ended_within(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Phase) EndedWithin(timeoutMs uint64) witTypes.Result[bool, kperf_core_vocabulary.Failure] {
@@ -199,7 +199,7 @@ func (self *Phase) EndedWithin(timeoutMs uint64) witTypes.Result[bool, kperf_cor
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.8 [method]phase.wait
+//go:wasmimport kperf:benchmark/load@0.1.9 [method]phase.wait
 func wasm_import_method_phase_wait(arg0 int32, arg1 uintptr)
 
 func (self *Phase) Wait() witTypes.Result[Outcome, kperf_core_vocabulary.Failure] {
@@ -236,7 +236,7 @@ func (self *Phase) Wait() witTypes.Result[Outcome, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.8 [method]phase.stop
+//go:wasmimport kperf:benchmark/load@0.1.9 [method]phase.stop
 func wasm_import_method_phase_stop(arg0 int32, arg1 uintptr)
 
 func (self *Phase) Stop() witTypes.Result[Outcome, kperf_core_vocabulary.Failure] {

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -38,7 +38,7 @@ type Pool struct {
 	Labels []kperf_core_vocabulary.Label
 }
 
-//go:wasmimport kperf:benchmark/nodes@0.1.8 add-pool
+//go:wasmimport kperf:benchmark/nodes@0.1.9 add-pool
 func wasm_import_add_pool(arg0 uintptr, arg1 uint32, arg2 int32, arg3 int32, arg4 int32, arg5 int32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func AddPool(pool Pool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -91,7 +91,7 @@ func AddPool(pool Pool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Fai
 
 }
 
-//go:wasmimport kperf:benchmark/nodes@0.1.8 delete-pool
+//go:wasmimport kperf:benchmark/nodes@0.1.9 delete-pool
 func wasm_import_delete_pool(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func DeletePool(name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -29,7 +29,7 @@ type Sample struct {
 	Value float64
 }
 
-//go:wasmimport kperf:benchmark/prometheus@0.1.8 query
+//go:wasmimport kperf:benchmark/prometheus@0.1.9 query
 func wasm_import_query(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Query(expression string) witTypes.Result[[]Sample, kperf_core_vocabulary.Failure] {

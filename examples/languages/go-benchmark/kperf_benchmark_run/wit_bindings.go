@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -31,6 +31,14 @@ type SetupSummary struct {
 	Crds []string
 }
 
+// The key `restartAt` of a started program. Since 0.1.9.
+type Restart struct {
+	// When the kill is due, in nanoseconds from the start of the measured period.
+	DueNs uint64
+	// When the host killed the program, on the clock of `now-ns`; none = not yet.
+	KilledNs witTypes.Option[uint64]
+}
+
 // A program's exit status and output.
 type ProgramEnd struct {
 	// -1 if the program was terminated by a signal, including on timeout.
@@ -39,7 +47,7 @@ type ProgramEnd struct {
 	Output string
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 [resource-drop]program
+//go:wasmimport kperf:benchmark/run@0.1.9 [resource-drop]program
 func resourceDropProgram(handle int32)
 
 // A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
@@ -214,7 +222,7 @@ type Diagnosis struct {
 	Findings []DiagnosisFinding
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 read-file
+//go:wasmimport kperf:benchmark/run@0.1.9 read-file
 func wasm_import_read_file(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -252,7 +260,7 @@ func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 describe-setup
+//go:wasmimport kperf:benchmark/run@0.1.9 describe-setup
 func wasm_import_describe_setup(arg0 uintptr)
 
 func DescribeSetup() SetupSummary {
@@ -274,7 +282,7 @@ func DescribeSetup() SetupSummary {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 apply-setup
+//go:wasmimport kperf:benchmark/run@0.1.9 apply-setup
 func wasm_import_apply_setup(arg0 uintptr)
 
 func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -309,7 +317,7 @@ func ApplySetup() witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] 
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 start-setup
+//go:wasmimport kperf:benchmark/run@0.1.9 start-setup
 func wasm_import_start_setup()
 
 func StartSetup() {
@@ -318,7 +326,7 @@ func StartSetup() {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 start-measurement
+//go:wasmimport kperf:benchmark/run@0.1.9 start-measurement
 func wasm_import_start_measurement()
 
 func StartMeasurement() {
@@ -327,7 +335,7 @@ func StartMeasurement() {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 start-cleanup
+//go:wasmimport kperf:benchmark/run@0.1.9 start-cleanup
 func wasm_import_start_cleanup()
 
 func StartCleanup() {
@@ -336,7 +344,43 @@ func StartCleanup() {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 validate-command
+//go:wasmimport kperf:benchmark/run@0.1.9 planned-restart
+func wasm_import_planned_restart(arg0 uintptr)
+
+func PlannedRestart() witTypes.Option[Restart] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, 32, 8))
+	wasm_import_planned_restart(returnArea)
+	var option0 witTypes.Option[Restart]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		option0 = witTypes.None[Restart]()
+	case 1:
+		var option witTypes.Option[uint64]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 16))) {
+		case 0:
+
+			option = witTypes.None[uint64]()
+		case 1:
+
+			option = witTypes.Some[uint64](uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))))
+		default:
+			panic("unreachable")
+		}
+
+		option0 = witTypes.Some[Restart](Restart{DueNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 8))), KilledNs: option})
+	default:
+		panic("unreachable")
+	}
+	result := option0
+	return result
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.9 validate-command
 func wasm_import_validate_command(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -389,7 +433,7 @@ func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 [static]program.start
+//go:wasmimport kperf:benchmark/run@0.1.9 [static]program.start
 func wasm_import_static_program_start(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf_core_vocabulary.Failure] {
@@ -442,7 +486,7 @@ func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 [method]program.wait
+//go:wasmimport kperf:benchmark/run@0.1.9 [method]program.wait
 func wasm_import_method_program_wait(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_core_vocabulary.Failure] {
@@ -478,7 +522,7 @@ func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 now-ns
+//go:wasmimport kperf:benchmark/run@0.1.9 now-ns
 func wasm_import_now_ns() int64
 
 func NowNs() uint64 {
@@ -488,7 +532,7 @@ func NowNs() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 sleep
+//go:wasmimport kperf:benchmark/run@0.1.9 sleep
 func wasm_import_sleep(arg0 int64, arg1 uintptr)
 
 func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -523,7 +567,7 @@ func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 sleep-unless-stalled
+//go:wasmimport kperf:benchmark/run@0.1.9 sleep-unless-stalled
 func wasm_import_sleep_unless_stalled(arg0 int64, arg1 uintptr)
 
 func SleepUnlessStalled(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -558,7 +602,7 @@ func SleepUnlessStalled(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_voc
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 progress
+//go:wasmimport kperf:benchmark/run@0.1.9 progress
 func wasm_import_progress(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64)
 
 func Progress(what string, done uint64, total uint64) {
@@ -571,7 +615,7 @@ func Progress(what string, done uint64, total uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 describe
+//go:wasmimport kperf:benchmark/run@0.1.9 describe
 func wasm_import_describe(arg0 uintptr, arg1 uint32)
 
 func Describe(text string) {
@@ -584,7 +628,7 @@ func Describe(text string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-fact
+//go:wasmimport kperf:benchmark/run@0.1.9 report-fact
 func wasm_import_report_fact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32)
 
 func ReportFact(name string, value string) {
@@ -599,7 +643,7 @@ func ReportFact(name string, value string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-metric
+//go:wasmimport kperf:benchmark/run@0.1.9 report-metric
 func wasm_import_report_metric(arg0 uintptr, arg1 uint32, arg2 float64, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32)
 
 func ReportMetric(name string, value float64, unit string, labels []kperf_core_vocabulary.Label) {
@@ -630,7 +674,7 @@ func ReportMetric(name string, value float64, unit string, labels []kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-distribution
+//go:wasmimport kperf:benchmark/run@0.1.9 report-distribution
 func wasm_import_report_distribution(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, valuesNs []uint64) {
@@ -661,7 +705,7 @@ func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, value
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 judge
+//go:wasmimport kperf:benchmark/run@0.1.9 judge
 func wasm_import_judge(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Judged, kperf_core_vocabulary.Failure] {
@@ -743,7 +787,7 @@ func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 evaluate
+//go:wasmimport kperf:benchmark/run@0.1.9 evaluate
 func wasm_import_evaluate(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Evaluate(part string, thresholds []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Evaluation, kperf_core_vocabulary.Failure] {
@@ -837,7 +881,7 @@ func Evaluate(part string, thresholds []string, since witTypes.Option[*kperf_ben
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 thresholds
+//go:wasmimport kperf:benchmark/run@0.1.9 thresholds
 func wasm_import_thresholds(arg0 uintptr)
 
 func Thresholds() []RunThreshold {
@@ -871,7 +915,7 @@ func Thresholds() []RunThreshold {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 announce-threshold
+//go:wasmimport kperf:benchmark/run@0.1.9 announce-threshold
 func wasm_import_announce_threshold(arg0 uintptr, arg1 uint32)
 
 func AnnounceThreshold(subject string) {
@@ -884,7 +928,7 @@ func AnnounceThreshold(subject string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 withdraw-threshold
+//go:wasmimport kperf:benchmark/run@0.1.9 withdraw-threshold
 func wasm_import_withdraw_threshold(arg0 uintptr, arg1 uint32)
 
 func WithdrawThreshold(subject string) {
@@ -897,7 +941,7 @@ func WithdrawThreshold(subject string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-threshold
+//go:wasmimport kperf:benchmark/run@0.1.9 report-threshold
 func wasm_import_report_threshold(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32)
 
 func ReportThreshold(subject string, status ThresholdStatus, message string) {
@@ -912,7 +956,7 @@ func ReportThreshold(subject string, status ThresholdStatus, message string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 monitor
+//go:wasmimport kperf:benchmark/run@0.1.9 monitor
 func wasm_import_monitor(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -961,7 +1005,7 @@ func Monitor(part string, thresholds []string) witTypes.Result[witTypes.Unit, kp
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 seconds
+//go:wasmimport kperf:benchmark/run@0.1.9 seconds
 func wasm_import_seconds(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Seconds(part string) []Second {
@@ -984,7 +1028,7 @@ func Seconds(part string) []Second {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 impact
+//go:wasmimport kperf:benchmark/run@0.1.9 impact
 func wasm_import_impact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core_vocabulary.Failure] {
@@ -1096,7 +1140,7 @@ func Impact(part string, baseline string) witTypes.Result[LoadImpact, kperf_core
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 diagnose
+//go:wasmimport kperf:benchmark/run@0.1.9 diagnose
 func wasm_import_diagnose(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr, arg4 uint32, arg5 uintptr)
 
 func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Diagnosis, kperf_core_vocabulary.Failure] {
@@ -1207,7 +1251,7 @@ func Diagnose(part string, baseline witTypes.Option[string]) witTypes.Result[Dia
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-diagnosis
+//go:wasmimport kperf:benchmark/run@0.1.9 report-diagnosis
 func wasm_import_report_diagnosis(arg0 uintptr)
 
 func ReportDiagnosis(load string, diagnosis Diagnosis) {
@@ -1321,7 +1365,7 @@ func ReportDiagnosis(load string, diagnosis Diagnosis) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 conclude-from
+//go:wasmimport kperf:benchmark/run@0.1.9 conclude-from
 func wasm_import_conclude_from(arg0 uintptr, arg1 uint32)
 
 func ConcludeFrom(part string) {
@@ -1334,7 +1378,7 @@ func ConcludeFrom(part string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-document
+//go:wasmimport kperf:benchmark/run@0.1.9 report-document
 func wasm_import_report_document(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text string) {
@@ -1365,7 +1409,7 @@ func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text stri
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-finding
+//go:wasmimport kperf:benchmark/run@0.1.9 report-finding
 func wasm_import_report_finding(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportFinding(severity string, code string, message string) {
@@ -1382,7 +1426,7 @@ func ReportFinding(severity string, code string, message string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.8 report-finding-about
+//go:wasmimport kperf:benchmark/run@0.1.9 report-finding-about
 func wasm_import_report_finding_about(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32)
 
 func ReportFindingAbout(subject string, severity string, code string, message string) {

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -57,7 +57,7 @@ type Measure struct {
 	Unit string
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [resource-drop]reading
+//go:wasmimport kperf:benchmark/servers@0.1.9 [resource-drop]reading
 func resourceDropReading(handle int32)
 
 // A baseline snapshot of the servers' counters.
@@ -109,7 +109,7 @@ type Observation struct {
 	Warnings []string
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [resource-drop]observer
+//go:wasmimport kperf:benchmark/servers@0.1.9 [resource-drop]observer
 func resourceDropObserver(handle int32)
 
 // Measures the CPU, memory and metrics of components, such as a controller, over periods that the benchmark chooses. The host
@@ -164,7 +164,7 @@ type Readiness struct {
 	LongestNotReadyNs uint64
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [resource-drop]probe
+//go:wasmimport kperf:benchmark/servers@0.1.9 [resource-drop]probe
 func resourceDropProbe(handle int32)
 
 // Polls an API server's readiness endpoint (`/readyz`).
@@ -208,7 +208,7 @@ func ProbeFromBorrowHandle(handleValue int32) *Probe {
 	return &Probe{handle}
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [static]reading.start
+//go:wasmimport kperf:benchmark/servers@0.1.9 [static]reading.start
 func wasm_import_static_reading_start(arg0 uintptr)
 
 func ReadingStart() witTypes.Result[*Reading, kperf_core_vocabulary.Failure] {
@@ -243,7 +243,7 @@ func ReadingStart() witTypes.Result[*Reading, kperf_core_vocabulary.Failure] {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]reading.answered
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]reading.answered
 func wasm_import_method_reading_answered(arg0 int32, arg1 uintptr)
 
 func (self *Reading) Answered() witTypes.Result[[]Answered, kperf_core_vocabulary.Failure] {
@@ -295,7 +295,7 @@ func (self *Reading) Answered() witTypes.Result[[]Answered, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]reading.measures
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]reading.measures
 func wasm_import_method_reading_measures(arg0 int32, arg1 uintptr)
 
 func (self *Reading) Measures() witTypes.Result[[]Measure, kperf_core_vocabulary.Failure] {
@@ -347,7 +347,7 @@ func (self *Reading) Measures() witTypes.Result[[]Measure, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 checkpoint
+//go:wasmimport kperf:benchmark/servers@0.1.9 checkpoint
 func wasm_import_checkpoint(arg0 int64, arg1 uintptr)
 
 func Checkpoint(timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -382,7 +382,7 @@ func Checkpoint(timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [static]observer.create
+//go:wasmimport kperf:benchmark/servers@0.1.9 [static]observer.create
 func wasm_import_static_observer_create(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func ObserverCreate(component witTypes.Option[string]) witTypes.Result[*Observer, kperf_core_vocabulary.Failure] {
@@ -437,7 +437,7 @@ func ObserverCreate(component witTypes.Option[string]) witTypes.Result[*Observer
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]observer.start
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]observer.start
 func wasm_import_method_observer_start(arg0 int32, arg1 int32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func (self *Observer) Start(part witTypes.Option[string]) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -492,7 +492,7 @@ func (self *Observer) Start(part witTypes.Option[string]) witTypes.Result[witTyp
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]observer.stop
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]observer.stop
 func wasm_import_method_observer_stop(arg0 int32)
 
 func (self *Observer) Stop() {
@@ -501,7 +501,7 @@ func (self *Observer) Stop() {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]observer.finish
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]observer.finish
 func wasm_import_method_observer_finish(arg0 int32, arg1 int32, arg2 int64, arg3 uintptr)
 
 func (self *Observer) Finish(objects witTypes.Option[uint64]) Observation {
@@ -556,7 +556,7 @@ func (self *Observer) Finish(objects witTypes.Option[uint64]) Observation {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]observer.warning-codes
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]observer.warning-codes
 func wasm_import_method_observer_warning_codes(arg0 int32, arg1 uintptr)
 
 func (self *Observer) WarningCodes() []string {
@@ -578,7 +578,7 @@ func (self *Observer) WarningCodes() []string {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [static]probe.start
+//go:wasmimport kperf:benchmark/servers@0.1.9 [static]probe.start
 func wasm_import_static_probe_start(arg0 int64, arg1 uintptr)
 
 func ProbeStart(everyMs uint64) witTypes.Result[*Probe, kperf_core_vocabulary.Failure] {
@@ -613,7 +613,7 @@ func ProbeStart(everyMs uint64) witTypes.Result[*Probe, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]probe.pause
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]probe.pause
 func wasm_import_method_probe_pause(arg0 int32, arg1 int32)
 
 func (self *Probe) Pause(paused bool) {
@@ -628,7 +628,7 @@ func (self *Probe) Pause(paused bool) {
 
 }
 
-//go:wasmimport kperf:benchmark/servers@0.1.8 [method]probe.found
+//go:wasmimport kperf:benchmark/servers@0.1.9 [method]probe.found
 func wasm_import_method_probe_found(arg0 int32, arg1 uintptr)
 
 func (self *Probe) Found() Readiness {

@@ -11,6 +11,7 @@ TEXT ·wasm_import_report_latencies_by_arrival(SB), NOSPLIT, $0; JMP ·hostUnava
 TEXT ·wasm_import_static_latency_recorder_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_latency_recorder_update(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_latency_recorder_finish(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_report_object_results(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_evaluate_latencies(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_static_tracker_start(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_counts(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
@@ -24,4 +25,5 @@ TEXT ·wasm_import_method_tracker_samples(SB), NOSPLIT, $0; JMP ·hostUnavailabl
 TEXT ·wasm_import_method_tracker_arrivals(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_events(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_report_objects(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
+TEXT ·wasm_import_method_tracker_report_results(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)
 TEXT ·wasm_import_method_tracker_stop(SB), NOSPLIT, $0; JMP ·hostUnavailable(SB)

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -261,7 +261,7 @@ type ObjectLatency struct {
 	Sample LatencySample
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [resource-drop]latency-recorder
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [resource-drop]latency-recorder
 func resourceDropLatencyRecorder(handle int32)
 
 // Collects a distribution while its objects come and go, in bounded memory. Beyond 100,000 exact latencies, its percentiles have
@@ -304,6 +304,32 @@ func LatencyRecorderFromOwnHandle(handleValue int32) *LatencyRecorder {
 func LatencyRecorderFromBorrowHandle(handleValue int32) *LatencyRecorder {
 	handle := witRuntime.MakeHandle(handleValue)
 	return &LatencyRecorder{handle}
+}
+
+// One of the latencies of an object. Since 0.1.9.
+type NamedLatency struct {
+	// The name of its distribution, for example `create_to_ready`.
+	Name string
+	// As in `object-latency`.
+	ArrivalNs uint64
+	// The latency, or the reason why there is none.
+	Sample LatencySample
+}
+
+// What happened to one measured object. Since 0.1.9.
+type ObjectResult struct {
+	// Empty for cluster-scoped kinds.
+	Namespace string
+	// Name of the object.
+	Name string
+	// The labels of its distributions, such as `class` and `part`.
+	Labels []kperf_core_vocabulary.Label
+	// When the object was requested, in nanoseconds from the start of the run.
+	StartNs uint64
+	// At most 32 latencies.
+	Latencies []NamedLatency
+	// `succeeded`, `failed`, `unfinished` (the benchmark gave up on it), `pending` (in progress at the end) or `not-measured`.
+	Outcome string
 }
 
 const (
@@ -393,7 +419,7 @@ type ObjectEvent struct {
 	Captures []string
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [resource-drop]tracker
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
 // A watch that recovers from expiry, broken connections and server restarts.
@@ -459,7 +485,7 @@ type Latency struct {
 	MeanNs float64
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 report-latencies
+//go:wasmimport kperf:benchmark/tracking@0.1.9 report-latencies
 func wasm_import_report_latencies(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 int64, arg7 int64, arg8 int32, arg9 uintptr, arg10 uint32, arg11 int64, arg12 int32, arg13 uintptr)
 
 func ReportLatencies(name string, labels []kperf_core_vocabulary.Label, samples LatencySamples) Latency {
@@ -574,7 +600,7 @@ func ReportLatencies(name string, labels []kperf_core_vocabulary.Label, samples 
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 report-latencies-by-arrival
+//go:wasmimport kperf:benchmark/tracking@0.1.9 report-latencies-by-arrival
 func wasm_import_report_latencies_by_arrival(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 int64, arg7 int64, arg8 int32, arg9 uintptr, arg10 uint32, arg11 int64, arg12 int32, arg13 uintptr, arg14 uint32, arg15 uintptr)
 
 func ReportLatenciesByArrival(name string, labels []kperf_core_vocabulary.Label, samples LatencySamples, arrivalsNs []uint64) Latency {
@@ -691,7 +717,7 @@ func ReportLatenciesByArrival(name string, labels []kperf_core_vocabulary.Label,
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [static]latency-recorder.start
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [static]latency-recorder.start
 func wasm_import_static_latency_recorder_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func LatencyRecorderStart(name string, labels []kperf_core_vocabulary.Label) witTypes.Result[*LatencyRecorder, kperf_core_vocabulary.Failure] {
@@ -744,7 +770,7 @@ func LatencyRecorderStart(name string, labels []kperf_core_vocabulary.Label) wit
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]latency-recorder.update
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]latency-recorder.update
 func wasm_import_method_latency_recorder_update(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 int64, arg6 uintptr)
 
 func (self *LatencyRecorder) Update(ended []ObjectLatency, pending []ObjectLatency, planned uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -883,7 +909,7 @@ func (self *LatencyRecorder) Update(ended []ObjectLatency, pending []ObjectLaten
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]latency-recorder.finish
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]latency-recorder.finish
 func wasm_import_method_latency_recorder_finish(arg0 int32, arg1 uintptr)
 
 func (self *LatencyRecorder) Finish() witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -918,7 +944,115 @@ func (self *LatencyRecorder) Finish() witTypes.Result[Latency, kperf_core_vocabu
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 evaluate-latencies
+//go:wasmimport kperf:benchmark/tracking@0.1.9 report-object-results
+func wasm_import_report_object_results(arg0 uintptr, arg1 uint32)
+
+func ReportObjectResults(objects []ObjectResult) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	slice8 := objects
+	length10 := uint32(len(slice8))
+	result9 := witRuntime.Allocate(pinner, uintptr(length10*(8+10*4)), 8)
+	for index, element := range slice8 {
+		base := unsafe.Add(result9, index*(8+10*4))
+		utf8 := unsafe.Pointer(unsafe.StringData((element).Namespace))
+		pinner.Pin(utf8)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Namespace)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf8)))
+		utf80 := unsafe.Pointer(unsafe.StringData((element).Name))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Name)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf80)))
+		slice := (element).Labels
+		length := uint32(len(slice))
+		result := witRuntime.Allocate(pinner, uintptr(length*(4*4)), 4)
+		for index, element := range slice {
+			base := unsafe.Add(result, index*(4*4))
+			utf81 := unsafe.Pointer(unsafe.StringData((element).Key))
+			pinner.Pin(utf81)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Key)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf81)))
+			utf82 := unsafe.Pointer(unsafe.StringData((element).Value))
+			pinner.Pin(utf82)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Value)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf82)))
+
+		}
+
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (5 * 4))) = uint32(length)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (4 * 4))) = uint32(uintptr(uintptr(result)))
+		*(*int64)(unsafe.Add(unsafe.Pointer(base), (6 * 4))) = int64((element).StartNs)
+		slice4 := (element).Latencies
+		length6 := uint32(len(slice4))
+		result5 := witRuntime.Allocate(pinner, uintptr(length6*(40+2*4)), 8)
+		for index, element := range slice4 {
+			base := unsafe.Add(result5, index*(40+2*4))
+			utf83 := unsafe.Pointer(unsafe.StringData((element).Name))
+			pinner.Pin(utf83)
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Name)))
+			*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf83)))
+			*(*int64)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = int64((element).ArrivalNs)
+
+			switch (element).Sample.Tag() {
+			case LatencySample_Exact:
+				payload := (element).Sample.Exact()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = int8(int32(0))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = int64(payload)
+
+			case LatencySample_Bounded:
+				payload := (element).Sample.Bounded()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = int8(int32(1))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = int64((payload).ValueNs)
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), (24 + 2*4))) = int64((payload).LowerNs)
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), (32 + 2*4))) = int64((payload).UpperNs)
+
+			case LatencySample_Untimed:
+				payload := (element).Sample.Untimed()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = int8(int32(2))
+
+				switch payload.Tag() {
+				case witTypes.OptionNone:
+					*(*int8)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = int8(int32(0))
+
+				case witTypes.OptionSome:
+					payload := payload.Some()
+					*(*int8)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = int8(int32(1))
+					*(*int64)(unsafe.Add(unsafe.Pointer(base), (24 + 2*4))) = int64(payload)
+
+				default:
+					panic("unreachable")
+				}
+
+			case LatencySample_Pending:
+				payload := (element).Sample.Pending()
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = int8(int32(3))
+				*(*int64)(unsafe.Add(unsafe.Pointer(base), (16 + 2*4))) = int64(payload)
+
+			case LatencySample_Unfinished:
+
+				*(*int8)(unsafe.Add(unsafe.Pointer(base), (8 + 2*4))) = int8(int32(4))
+
+			default:
+				panic("unreachable")
+			}
+
+		}
+
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 7*4))) = uint32(length6)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 6*4))) = uint32(uintptr(uintptr(result5)))
+		utf87 := unsafe.Pointer(unsafe.StringData((element).Outcome))
+		pinner.Pin(utf87)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 9*4))) = uint32(uint32(len((element).Outcome)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (8 + 8*4))) = uint32(uintptr(uintptr(utf87)))
+
+	}
+
+	wasm_import_report_object_results(uintptr(result9), length10)
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.9 evaluate-latencies
 func wasm_import_evaluate_latencies(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 int32, arg5 uintptr, arg6 uint32, arg7 int64, arg8 int32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func EvaluateLatencies(samples LatencySamples, thresholds []LatencyThreshold) []ThresholdResult {
@@ -1050,7 +1184,7 @@ func EvaluateLatencies(samples LatencySamples, thresholds []LatencyThreshold) []
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [static]tracker.start
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [static]tracker.start
 func wasm_import_static_tracker_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr, arg15 uint32, arg16 uintptr)
 
 func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_vocabulary.Failure] {
@@ -1154,7 +1288,7 @@ func TrackerStart(options TrackerOptions) witTypes.Result[*Tracker, kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.counts
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.counts
 func wasm_import_method_tracker_counts(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Counts() TrackerCounts {
@@ -1176,7 +1310,7 @@ func (self *Tracker) Counts() TrackerCounts {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.wait
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.wait
 func wasm_import_method_tracker_wait(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int64, arg4 int64, arg5 uintptr)
 
 func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -1213,7 +1347,7 @@ func (self *Tracker) Wait(milestone string, count uint64, timeoutMs uint64) witT
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.objects
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.objects
 func wasm_import_method_tracker_objects(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Objects(offset uint64) []Tracked {
@@ -1251,7 +1385,7 @@ func (self *Tracker) Objects(offset uint64) []Tracked {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.records
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.records
 func wasm_import_method_tracker_records(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Records(offset uint64) []ObjectRecord {
@@ -1289,7 +1423,7 @@ func (self *Tracker) Records(offset uint64) []ObjectRecord {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.writes
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.writes
 func wasm_import_method_tracker_writes(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Tracker) Writes(offset uint64) []ObjectWrites {
@@ -1332,7 +1466,7 @@ func (self *Tracker) Writes(offset uint64) []ObjectWrites {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.monitor-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.monitor-latency
 func wasm_import_method_tracker_monitor_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 int32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 int64, arg11 uintptr)
 
 func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], request string, milestone string, planned uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -1393,7 +1527,7 @@ func (self *Tracker) MonitorLatency(name string, part witTypes.Option[string], r
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.report-latency
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.report-latency
 func wasm_import_method_tracker_report_latency(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32, arg9 uintptr, arg10 uint32, arg11 uintptr)
 
 func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.Label, from string, to string, clock string) witTypes.Result[Latency, kperf_core_vocabulary.Failure] {
@@ -1452,7 +1586,7 @@ func (self *Tracker) ReportLatency(name string, labels []kperf_core_vocabulary.L
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.samples
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.samples
 func wasm_import_method_tracker_samples(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr)
 
 func (self *Tracker) Samples(from string, to string, clock string) witTypes.Result[LatencySamples, kperf_core_vocabulary.Failure] {
@@ -1548,7 +1682,7 @@ func (self *Tracker) Samples(from string, to string, clock string) witTypes.Resu
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.arrivals
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.arrivals
 func wasm_import_method_tracker_arrivals(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32, arg7 uintptr)
 
 func (self *Tracker) Arrivals(from string, to string, clock string) witTypes.Result[[]uint64, kperf_core_vocabulary.Failure] {
@@ -1590,7 +1724,7 @@ func (self *Tracker) Arrivals(from string, to string, clock string) witTypes.Res
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.events
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.events
 func wasm_import_method_tracker_events(arg0 int32, arg1 uintptr)
 
 func (self *Tracker) Events() witTypes.Result[[]ObjectEvent, kperf_core_vocabulary.Failure] {
@@ -1648,7 +1782,7 @@ func (self *Tracker) Events() witTypes.Result[[]ObjectEvent, kperf_core_vocabula
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.report-objects
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.report-objects
 func wasm_import_method_tracker_report_objects(arg0 int32)
 
 func (self *Tracker) ReportObjects() {
@@ -1657,7 +1791,36 @@ func (self *Tracker) ReportObjects() {
 
 }
 
-//go:wasmimport kperf:benchmark/tracking@0.1.8 [method]tracker.stop
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.report-results
+func wasm_import_method_tracker_report_results(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr, arg4 uint32)
+
+func (self *Tracker) ReportResults(labels []kperf_core_vocabulary.Label, goal string) {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	slice := labels
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(4*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(4*4))
+		utf8 := unsafe.Pointer(unsafe.StringData((element).Key))
+		pinner.Pin(utf8)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len((element).Key)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf8)))
+		utf80 := unsafe.Pointer(unsafe.StringData((element).Value))
+		pinner.Pin(utf80)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))) = uint32(uint32(len((element).Value)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4))) = uint32(uintptr(uintptr(utf80)))
+
+	}
+
+	utf81 := unsafe.Pointer(unsafe.StringData(goal))
+	pinner.Pin(utf81)
+	wasm_import_method_tracker_report_results((self).Handle(), uintptr(result), length, uintptr(utf81), uint32(len(goal)))
+
+}
+
+//go:wasmimport kperf:benchmark/tracking@0.1.9 [method]tracker.stop
 func wasm_import_method_tracker_stop(arg0 int32)
 
 func (self *Tracker) Stop() {

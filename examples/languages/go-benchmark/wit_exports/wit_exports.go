@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.8
+//     kperf:benchmark@0.1.9
 //     kperf:workload@0.1.1
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -25,7 +25,7 @@ var staticPinner = runtime.Pinner{}
 var exportReturnArea = uintptr(witRuntime.Allocate(&staticPinner, (8 * 4), 4))
 var syncExportPinner = runtime.Pinner{}
 
-//go:wasmexport kperf:benchmark/benchmark@0.1.8#wanted-grants
+//go:wasmexport kperf:benchmark/benchmark@0.1.9#wanted-grants
 func wasm_export_kperf_benchmark_benchmark_wanted_grants() uintptr {
 
 	pinner := &syncExportPinner
@@ -48,12 +48,12 @@ func wasm_export_kperf_benchmark_benchmark_wanted_grants() uintptr {
 
 }
 
-//go:wasmexport cabi_post_kperf:benchmark/benchmark@0.1.8#wanted-grants
+//go:wasmexport cabi_post_kperf:benchmark/benchmark@0.1.9#wanted-grants
 func wasm_export_post_return_kperf_benchmark_benchmark_wanted_grants(result uintptr) {
 	syncExportPinner.Unpin()
 }
 
-//go:wasmexport kperf:benchmark/benchmark@0.1.8#run
+//go:wasmexport kperf:benchmark/benchmark@0.1.9#run
 func wasm_export_kperf_benchmark_benchmark_run(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 int32, arg5 uintptr, arg6 uint32, arg7 uintptr, arg8 uint32) uintptr {
 
 	pinner := &syncExportPinner
@@ -124,7 +124,7 @@ func wasm_export_kperf_benchmark_benchmark_run(arg0 uintptr, arg1 uint32, arg2 i
 
 }
 
-//go:wasmexport cabi_post_kperf:benchmark/benchmark@0.1.8#run
+//go:wasmexport cabi_post_kperf:benchmark/benchmark@0.1.9#run
 func wasm_export_post_return_kperf_benchmark_benchmark_run(result uintptr) {
 	syncExportPinner.Unpin()
 }

@@ -60,7 +60,7 @@ declare namespace kperf.cluster {
     declareCreations(manifest: string, count: bigint): void;
   }
 }
-declare module 'kperf:benchmark/cluster@0.1.8' { const api: kperf.cluster.Api; export default api }
+declare module 'kperf:benchmark/cluster@0.1.9' { const api: kperf.cluster.Api; export default api }
 
 declare namespace kperf.load {
   type Outcome = { sent: bigint; succeeded: bigint; failed: bigint; lengthNs: bigint; achievedRate: number; responseP50Ns: bigint; responseP99Ns: bigint; ended: string; reason: string };
@@ -70,7 +70,7 @@ declare namespace kperf.load {
     validate(name: string, profile: string, runners: number): void;
   }
 }
-declare module 'kperf:benchmark/load@0.1.8' { const api: kperf.load.Api; export default api }
+declare module 'kperf:benchmark/load@0.1.9' { const api: kperf.load.Api; export default api }
 
 declare namespace kperf.nodes {
   type Pool = { name: string; nodes: number; cpu: number; memoryGib: number; maxPods: number; labels: Array<vocabulary.Label> };
@@ -79,7 +79,7 @@ declare namespace kperf.nodes {
     deletePool(name: string): void;
   }
 }
-declare module 'kperf:benchmark/nodes@0.1.8' { const api: kperf.nodes.Api; export default api }
+declare module 'kperf:benchmark/nodes@0.1.9' { const api: kperf.nodes.Api; export default api }
 
 declare namespace kperf.servers {
   type Bucket = { atMostSeconds: number; count: bigint };
@@ -97,7 +97,7 @@ declare namespace kperf.servers {
     checkpoint(timeoutMs: bigint): void;
   }
 }
-declare module 'kperf:benchmark/servers@0.1.8' { const api: kperf.servers.Api; export default api }
+declare module 'kperf:benchmark/servers@0.1.9' { const api: kperf.servers.Api; export default api }
 
 declare namespace kperf.prometheus {
   type Sample = { labels: Array<vocabulary.Label>; value: number };
@@ -105,10 +105,11 @@ declare namespace kperf.prometheus {
     query(expression: string): Array<Sample>;
   }
 }
-declare module 'kperf:benchmark/prometheus@0.1.8' { const api: kperf.prometheus.Api; export default api }
+declare module 'kperf:benchmark/prometheus@0.1.9' { const api: kperf.prometheus.Api; export default api }
 
 declare namespace kperf.run {
   type SetupSummary = { totalBytes: bigint; crds: Array<string> };
+  type Restart = { dueNs: bigint; killedNs: bigint | null };
   type ProgramEnd = { exitCode: number; output: string };
   type Program = { wait(timeoutMs: bigint): ProgramEnd };
   type Judged = { measured: number | null; unit: string; passed: boolean };
@@ -129,6 +130,7 @@ declare namespace kperf.run {
     startSetup(): void;
     startMeasurement(): void;
     startCleanup(): void;
+    plannedRestart(): Restart | null;
     validateCommand(command: Array<string>, expand: boolean): void;
     nowNs(): bigint;
     sleep(ms: bigint): void;
@@ -155,7 +157,7 @@ declare namespace kperf.run {
     reportFindingAbout(subject: string, severity: string, code: string, message: string): void;
   }
 }
-declare module 'kperf:benchmark/run@0.1.8' { const api: kperf.run.Api; export default api }
+declare module 'kperf:benchmark/run@0.1.9' { const api: kperf.run.Api; export default api }
 
 declare namespace kperf.tracking {
   type Check = { path: string; op: string; value: string };
@@ -173,23 +175,26 @@ declare namespace kperf.tracking {
   type LatencySamples = { objects: Array<LatencySample>; uncreated: bigint; failed: bigint; creations: Creations | null };
   type ObjectLatency = { arrivalNs: bigint; sample: LatencySample };
   type LatencyRecorder = { update(ended: Array<ObjectLatency>, pending: Array<ObjectLatency>, planned: bigint): void; finish(): Latency };
+  type NamedLatency = { name: string; arrivalNs: bigint; sample: LatencySample };
+  type ObjectResult = { namespace: string; name: string; labels: Array<vocabulary.Label>; startNs: bigint; latencies: Array<NamedLatency>; outcome: string };
   type Statistic = { tag: 'percentile'; val: number } | { tag: 'mean' };
   type LatencyThreshold = { name: string; statistic: Statistic; limitNs: bigint };
   type ThresholdResult = { status: run.ThresholdStatus; message: string };
   type WriteTiming = { sentNs: bigint; answeredNs: bigint; generation: bigint };
   type ObjectWrites = { updated: WriteTiming | null; deleted: WriteTiming | null };
   type ObjectEvent = { namespace: string; name: string; uid: string; receivedNs: bigint; exact: boolean; deleted: boolean; satisfied: Array<boolean>; captures: Array<string> };
-  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; records(offset: bigint): Array<ObjectRecord>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; samples(from: string, to: string, clock: string): LatencySamples; arrivals(from: string, to: string, clock: string): bigint[] | BigUint64Array; events(): Array<ObjectEvent>; reportObjects(): void; stop(): void };
+  type Tracker = { counts(): TrackerCounts; wait(milestone: string, count: bigint, timeoutMs: bigint): void; objects(offset: bigint): Array<Tracked>; records(offset: bigint): Array<ObjectRecord>; writes(offset: bigint): Array<ObjectWrites>; monitorLatency(name: string, part: string | null, request: string, milestone: string, planned: bigint): void; reportLatency(name: string, labels: Array<vocabulary.Label>, from: string, to: string, clock: string): Latency; samples(from: string, to: string, clock: string): LatencySamples; arrivals(from: string, to: string, clock: string): bigint[] | BigUint64Array; events(): Array<ObjectEvent>; reportObjects(): void; reportResults(labels: Array<vocabulary.Label>, goal: string): void; stop(): void };
   type Latency = { count: bigint; missing: bigint; minNs: bigint; p50Ns: bigint; p90Ns: bigint; p95Ns: bigint; p99Ns: bigint; maxNs: bigint; meanNs: number };
   interface Api {
     LatencyRecorder: { start(name: string, labels: Array<vocabulary.Label>): LatencyRecorder };
     Tracker: { start(options: TrackerOptions): Tracker };
     reportLatencies(name: string, labels: Array<vocabulary.Label>, samples: LatencySamples): Latency;
     reportLatenciesByArrival(name: string, labels: Array<vocabulary.Label>, samples: LatencySamples, arrivalsNs: bigint[] | BigUint64Array): Latency;
+    reportObjectResults(objects: Array<ObjectResult>): void;
     evaluateLatencies(samples: LatencySamples, thresholds: Array<LatencyThreshold>): Array<ThresholdResult>;
   }
 }
-declare module 'kperf:benchmark/tracking@0.1.8' { const api: kperf.tracking.Api; export default api }
+declare module 'kperf:benchmark/tracking@0.1.9' { const api: kperf.tracking.Api; export default api }
 
 declare namespace kperf.benchmark {
   type RunContext = { runId: string; seed: bigint; startUnixUs: bigint; dryRun: boolean; labels: Array<vocabulary.Label> };
@@ -199,7 +204,7 @@ declare namespace kperf.benchmark {
     run(context: RunContext, config: string): Verdict;
   }
 }
-declare module 'kperf:benchmark/benchmark@0.1.8' { const api: kperf.benchmark.Api; export default api }
+declare module 'kperf:benchmark/benchmark@0.1.9' { const api: kperf.benchmark.Api; export default api }
 
 declare namespace kperf.requests {
   type Template = { series: string; method: string; path: string; headers: Array<vocabulary.Label>; body: Uint8Array; kind: string; capture: Array<string>; hints: Array<vocabulary.Label> };
