@@ -123,7 +123,7 @@ pub enum Command {
         #[command(subcommand)]
         command: kperf_runner_command::RunnerCommand,
     },
-    /// Evaluate thresholds on Prometheus queries.
+    /// Evaluate thresholds on Prometheus queries, not audit logs.
     ///
     /// The queries cover a time window that you select with --start or --last.
     Audit(Box<prometheus_audit::AuditArgs>),

@@ -12,12 +12,13 @@ use tokio::{sync::Notify, task::JoinSet, time::sleep};
 
 use self::owner_graph::{Dependent, OwnerGraph};
 use crate::api::{
-    Cluster, DeleteOptions, Resource,
+    Cluster, DeleteOptions, Resource, Scope,
     json_accessors::{array_items, string_or_empty},
     server_warnings::MATCH_ALL,
 };
 
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// A new CRD appears in the discovery soon, unless it serves no version.
 const MAX_DISCOVERY_ATTEMPTS: usize = 50;
 /// A watch from this resource version starts with the existing objects.
@@ -69,7 +70,9 @@ fn is_collectable(resource: &Resource) -> bool {
 impl Collector {
     async fn watch(self: Arc<Self>, resource: Arc<Resource>) {
         let version = Mutex::new(ANY_VERSION.to_owned());
+        let has_error_event = Mutex::new(false);
         let on_event = |event: &Value| {
+            *has_error_event.lock() = event["type"] == "ERROR";
             let metadata = &event["object"]["metadata"];
             // An error, such as an expired version, has no resource version.
             *version.lock() = metadata["resourceVersion"]
@@ -85,6 +88,7 @@ impl Collector {
                 tokio::spawn(Arc::clone(&self).delete(object));
             }
         };
+        let mut delay = RETRY_DELAY;
         loop {
             let uri = format!(
                 "{}/{}?watch=true&allowWatchBookmarks=true&labelSelector={MATCH_ALL}&resourceVersion={}",
@@ -92,14 +96,30 @@ impl Collector {
                 resource.plural,
                 version.lock()
             );
-            let has_failed = self.cluster.watch_metadata(&uri, &on_event).await.is_err();
-            sleep(if has_failed {
-                10 * RETRY_DELAY
-            } else {
-                RETRY_DELAY
-            })
-            .await;
+            let watched = self.cluster.watch_metadata(&uri, &on_event).await;
+            let has_ended_in_error = std::mem::take(&mut *has_error_event.lock());
+            let has_failed = has_ended_in_error || watched.is_err();
+            // With an old etcd, the server ends every watch that starts with the existing objects. A list works with any etcd.
+            if has_ended_in_error && let Some(listed) = self.relist(&resource).await {
+                *version.lock() = listed;
+            }
+            delay = match has_failed {
+                true => (2 * delay).min(MAX_RETRY_DELAY),
+                false => RETRY_DELAY,
+            };
+            sleep(delay).await;
         }
+    }
+
+    /// Adds the existing objects to the graph, and returns the resource version of their list.
+    async fn relist(self: &Arc<Self>, resource: &Arc<Resource>) -> Option<String> {
+        let scope = Scope::default().labels(MATCH_ALL);
+        let listed = self.cluster.list_metadata_and_version(resource, &scope);
+        let (objects, version) = listed.await.ok()?;
+        for object in (objects.iter()).flat_map(|metadata| self.on_change(resource, metadata)) {
+            tokio::spawn(Arc::clone(self).delete(object));
+        }
+        Some(version)
     }
 
     /// Returns the object if it is garbage.

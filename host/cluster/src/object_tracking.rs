@@ -24,9 +24,12 @@
 //!   after a gap) or [`MilestoneTimestamp::late`] (a first event that waited for the tracker).
 //! - Memory use grows with the number of objects, not with the number of events. After [`Tracker::take_events`], only the
 //!   objects that exist count.
+//! - No table of objects rehashes, copies or sweeps all its entries when it grows. The watch is not read meanwhile, so such a
+//!   pause would merge events into a burst.
 //!
 //! [`ObjectStore`] implements everything except the network I/O.
 
+mod chunked_vec;
 mod compiled_spec;
 mod error;
 mod event_feed;

@@ -39,7 +39,7 @@ pub use delta::{InstanceDelta, ScrapeDelta};
 pub use error::ScrapeError;
 pub use histogram::{BoundSide, Buckets, QuantileEstimate};
 pub use instance_discovery::{Origin, Resolve, SystemResolver};
-pub use kernel_cpu_stats::{CpuTimes, own_quota::ThrottlingMonitor};
+pub use kernel_cpu_stats::{CpuTimes, listening_sockets::listens_on, own_quota::ThrottlingMonitor};
 pub use metrics_response::scrape_path;
 pub use prometheus_text::{MetricType, MetricsParseError, Sample, parse_labels};
 pub use scrape::{Scrape, ScrapeFailure, Scraper};

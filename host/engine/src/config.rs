@@ -37,14 +37,15 @@ pub struct TlsConfig {
     pub is_verified: bool,
 }
 
-/// ring's algorithms. Like client-go, prefers AES-128 to AES-256, which needs more CPU time for each byte.
+/// ring's algorithms. Like client-go, prefers AES-128 to AES-256, which needs more CPU time for each byte, and X25519 to
+/// P-384, which needs more CPU time for each handshake, on the server too.
 #[must_use]
 #[expect(
     deprecated,
     reason = "ring lacks post-quantum key exchange, but starts faster than aws-lc"
 )]
 pub fn crypto_provider() -> rustls::crypto::CryptoProvider {
-    use rustls::CipherSuite;
+    use rustls::{CipherSuite, crypto::ring::kx_group};
     const PREFERRED: [CipherSuite; 3] = [
         CipherSuite::TLS13_AES_128_GCM_SHA256,
         CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
@@ -53,6 +54,7 @@ pub fn crypto_provider() -> rustls::crypto::CryptoProvider {
     let mut provider = rustls::crypto::ring::default_provider();
     let suites = &mut provider.cipher_suites;
     suites.sort_by_key(|suite| !PREFERRED.contains(&suite.suite()));
+    provider.kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     provider
 }
 

@@ -14,7 +14,7 @@ use kperf_input::{
     plugins::file_access::FileAccess,
     variables::{
         fingerprint, manifest_secrets,
-        report_facts::{Sensitivity, is_plain, variable_uses},
+        report_facts::{Sensitivity, is_number_with_unit, is_plain, variable_uses},
     },
     yaml_value::{self, Yaml},
 };
@@ -210,13 +210,11 @@ impl Redactor {
         {
             _ if self.is_secret(name) || is_command_key(name) => false,
             Some(Sensitivity::None) => text.split(['=', ',']).all(is_plain),
-            sensitivity => {
-                sensitivity == Some(Sensitivity::Text)
-                    && matches!(
-                        serde_json::from_str(text),
-                        Ok(Value::Number(_) | Value::Bool(_))
-                    )
+            Some(Sensitivity::Text) => {
+                let parsed = serde_json::from_str(text);
+                matches!(parsed, Ok(Value::Number(_) | Value::Bool(_))) || is_number_with_unit(text)
             }
+            Some(Sensitivity::Secret) | None => false,
         }
     }
 
@@ -254,6 +252,8 @@ impl Redactor {
                 *text = redact_text(text)
             }
             Yaml::Number(_) | Yaml::NonFinite(_) if sensitivity < Sensitivity::Secret => {}
+            Yaml::String(text)
+                if sensitivity < Sensitivity::Secret && is_number_with_unit(text) => {}
             Yaml::Null | Yaml::Bool(_) => {}
             Yaml::Sequence(items) => {
                 // The item after a flag such as `--token` is its value.

@@ -80,12 +80,16 @@ fn json_patch_field(manifest: &Value, patch: &Value, path: &[String]) -> Option<
     manifest_fields::find_below_pointer(manifest, &tokens, &operation["value"], rest)
 }
 
-/// The `equals` of a set-up entry keeps its text, which is compared with a field of any type.
+/// The states of a set-up entry may be nested. Their `equals` keeps its text, which is compared with a field of any type.
 fn awaited_type(path: &[String]) -> Option<FieldType> {
-    let [.., setup, _, goal, key] = path else {
-        return None;
-    };
-    (setup == "setup" && goal == "ready" && key == "equals").then_some(FieldType::String)
+    let is_state = path
+        .windows(3)
+        .any(|keys| keys[0] == "setup" && keys[2] == "ready");
+    match path.last()?.as_str() {
+        "equals" if is_state => Some(FieldType::String),
+        "absent" if is_state => Some(FieldType::Boolean),
+        _ => None,
+    }
 }
 
 pub(super) fn value_at<'a>(file: &'a Value, path: &[String]) -> Option<&'a Value> {

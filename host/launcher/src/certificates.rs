@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use anyhow::ensure;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, SanType,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
 
 /// A certificate with its key.
@@ -23,7 +23,7 @@ pub struct CertificateAuthority {
 
 impl CertificateAuthority {
     pub fn new() -> anyhow::Result<Self> {
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name = common_name("kperf-control-plane");
@@ -98,7 +98,7 @@ impl CertificateAuthority {
     }
 
     fn issue(&self, params: &CertificateParams) -> anyhow::Result<Identity> {
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         let certificate = params.signed_by(&key, &self.issuer)?;
         Ok(Identity {
             certificate_pem: certificate.pem(),
@@ -109,12 +109,30 @@ impl CertificateAuthority {
 
 /// Generates the key that signs service account tokens. Returns the private and the public key.
 pub(crate) fn signing_key_pem() -> anyhow::Result<(String, String)> {
-    let key = KeyPair::generate()?;
+    let key = generate_key()?;
     Ok((key.serialize_pem(), key.public_key_pem()))
+}
+
+/// The API server verifies the client's certificate for every request. With P-384, that would inflate its CPU time.
+fn generate_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }
 
 fn common_name(name: &str) -> DistinguishedName {
     let mut distinguished = DistinguishedName::new();
     distinguished.push(DnType::CommonName, name);
     distinguished
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn client_certificates_have_p256_keys() {
+        let authority = CertificateAuthority::new().unwrap();
+        let identity = authority.issue_client("admin", &[]).unwrap();
+        let key = KeyPair::from_pem(&identity.key_pem).unwrap();
+        assert_eq!(key.algorithm(), &PKCS_ECDSA_P256_SHA256);
+    }
 }

@@ -35,6 +35,16 @@ impl Component {
             Self::Kwok => "kwok",
         }
     }
+
+    /// The user of a client of the API server. The default role bindings expect the first two names.
+    pub(crate) fn user(self) -> Option<&'static str> {
+        match self {
+            Self::ControllerManager => Some("system:kube-controller-manager"),
+            Self::Scheduler => Some("system:kube-scheduler"),
+            Self::Kwok => Some("kwok"),
+            Self::Etcd | Self::ApiServer => None,
+        }
+    }
 }
 
 impl fmt::Display for Component {

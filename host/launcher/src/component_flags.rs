@@ -62,7 +62,7 @@ pub fn is_reserved_flag(flag: &str) -> bool {
 }
 
 /// Kubernetes components accept `_` for `-`.
-fn name(flag: &str) -> String {
+pub(crate) fn name(flag: &str) -> String {
     let name = flag.split_once('=').map_or(flag, |(name, _)| name);
     name.trim_start_matches('-').replace('_', "-")
 }
@@ -107,7 +107,7 @@ pub(crate) fn uses_fsync(etcd_flags: &[String]) -> bool {
         .any(|value| matches!(value.to_lowercase().as_str(), "false" | "f" | "0"))
 }
 
-fn file_flag(layout: &Layout, flag: &str, file: &str) -> String {
+pub(crate) fn file_flag(layout: &Layout, flag: &str, file: &str) -> String {
     format!("--{flag}={}", layout.file(file).display())
 }
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ffi::OsString, path::PathBuf, time::Duration};
 
-use crate::{Component, Programs};
+use crate::{AuditedUsers, Component, Programs};
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -11,6 +11,8 @@ pub struct Config {
     pub components: Vec<Component>,
     /// Flags in the form `--name=value`. A flag replaces the launcher's flag of the same name.
     pub flags: BTreeMap<Component, Vec<String>>,
+    /// The client whose requests the API server logs, unless `flags` has audit flags.
+    pub audited: Option<AuditedUsers>,
     /// The number of virtual nodes.
     pub nodes: u32,
     /// The only variables that the components get, besides `HOME`, `PATH` and `TMPDIR`.
@@ -42,6 +44,7 @@ impl Config {
             programs,
             components: Vec::new(),
             flags: BTreeMap::new(),
+            audited: None,
             nodes: 0,
             environment: Vec::new(),
             working_directory: None,

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 
 use crate::{
-    CertificateAuthority, Component, Config, Connection, Port, Process, ProcessGroup,
+    CertificateAuthority, Component, Config, Connection, Port, Process, ProcessGroup, audit,
     component_flags::{self, is_reserved_flag},
     layout::{self, Layout},
     readiness, virtual_nodes,
@@ -174,7 +174,17 @@ impl ControlPlane {
     }
 
     fn flags(&self, component: Component) -> Vec<String> {
-        component_flags::arguments(component, &self.layout, &self.config)
+        let mut flags = component_flags::arguments(component, &self.layout, &self.config);
+        if component == Component::ApiServer && self.audit_log().is_some() {
+            flags.extend(audit::flags(&self.layout));
+        }
+        flags
+    }
+
+    /// The audit log of [`Config::audited`]. The API server renames the file when it is full.
+    pub fn audit_log(&self) -> Option<PathBuf> {
+        let users = self.config.effective_audit();
+        users.map(|_| self.layout.file(audit::LOG_FILE))
     }
 
     fn version_file(&self, component: Component) -> PathBuf {
@@ -330,18 +340,15 @@ impl ControlPlane {
 
     pub fn components(&self) -> Vec<ComponentInfo> {
         let describe = |(&component, process): (&Component, &Process)| {
-            let flags = self.flags(component);
+            let mut settings = component_flags::arguments(component, &self.layout, &self.config);
+            settings.retain(|flag| !is_reserved_flag(flag));
             let output = fs::read_to_string(self.version_file(component)).unwrap_or_default();
             ComponentInfo {
                 component,
                 pid: process.id(),
                 version: parse_version(&output).unwrap_or("unknown").to_owned(),
-                settings: flags
-                    .iter()
-                    .filter(|flag| !is_reserved_flag(flag))
-                    .cloned()
-                    .collect(),
-                flags,
+                settings,
+                flags: self.flags(component),
                 endpoint: self.layout.endpoint(component),
             }
         };

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::{
     CertificateAuthority, Component, Config, Connection, Credentials, Identity, Port,
-    StateDirectory, certificates::signing_key_pem, write_private,
+    StateDirectory, audit, certificates::signing_key_pem, write_private,
 };
 
 /// The group that bypasses authorisation, and API Priority and Fairness.
@@ -56,6 +56,9 @@ impl Layout {
         layout.write_identity("etcd-client", &etcd_identity)?;
         layout.write_kubernetes_credentials()?;
         layout.write_kwok_config(config)?;
+        if let Some(users) = config.effective_audit() {
+            layout.write(audit::POLICY_FILE, &users.policy().to_string())?;
+        }
         Ok(layout)
     }
 
@@ -65,17 +68,14 @@ impl Layout {
         let (private_key, public_key) = signing_key_pem()?;
         self.write("service-account.key", &private_key)?;
         self.write("service-account.pub", &public_key)?;
-        // The default role bindings expect the first two names.
-        let users: [(Component, &str, &[&str]); 3] = [
-            (
-                Component::ControllerManager,
-                "system:kube-controller-manager",
-                &[],
-            ),
-            (Component::Scheduler, "system:kube-scheduler", &[]),
-            (Component::Kwok, "kwok", &[MASTERS]),
-        ];
-        for (component, user, groups) in users {
+        for component in Component::ALL {
+            let Some(user) = component.user() else {
+                continue;
+            };
+            let groups: &[&str] = match component {
+                Component::Kwok => &[MASTERS],
+                _ => &[],
+            };
             self.user(user, groups)?
                 .write_kubeconfig(&self.kubeconfig(component))?;
         }

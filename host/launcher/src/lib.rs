@@ -3,6 +3,7 @@
 //! [`Programs`] finds the binaries. [`ControlPlane`] gives them a [`StateDirectory`], certificates and [`Port`]s, starts
 //! each as a [`Process`] in one [`ProcessGroup`], and waits until they are ready. All calls block.
 
+mod audit;
 mod certificates;
 mod component;
 mod component_flags;
@@ -18,6 +19,7 @@ mod readiness;
 mod state_directory;
 mod virtual_nodes;
 
+pub use audit::AuditedUsers;
 pub use certificates::{CertificateAuthority, Identity};
 pub use component::Component;
 pub use component_flags::is_reserved_flag;

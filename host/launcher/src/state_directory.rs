@@ -69,6 +69,12 @@ impl StateDirectory {
     pub fn group(&self) -> &ProcessGroup {
         &self.group
     }
+
+    /// Kills the programs, and keeps the directory for new ones. The new watchdog starts before the old one ends.
+    pub fn renew_group(&mut self) -> anyhow::Result<()> {
+        self.group = ProcessGroup::start(self.directory.path())?;
+        Ok(())
+    }
 }
 
 fn remove_stale(parent: &Path) {

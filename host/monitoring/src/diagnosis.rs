@@ -1,4 +1,4 @@
-//! Measures the impact on a load, and breaks its latency down into components. `docs/reference/diagnosis.md` has the limits.
+//! Measures the impact on a load, and breaks its latency down into components. `docs/guides/diagnosis.md` has the limits.
 //!
 //! ```text
 //! client_totals (what the run sent) ─┐

@@ -1,6 +1,6 @@
 //! The plan of a benchmark. The benchmark controls its own load, so a load flag applies only if the benchmark has its key.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use anyhow::Context as _;
 use kperf_cluster::access::grant::Grant;
@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use super::{
     Input, LoadOptions, Resolver, RunPlan, Warning, Workload, controller, input_file::PluginInput,
-    second_document,
+    result_keys, second_document,
 };
 
 /// Adjusts the implicit limit on failures to the declarations of a benchmark.
@@ -49,6 +49,7 @@ impl Resolver<'_> {
         self.resolve_embedded_operator(&plugin, &mut file.config, &mut job, input)?;
         job.target = job.target.with_simulator_addons();
         let mut benchmark = self.new_benchmark(plugin, file.config, input);
+        benchmark.input_file = self.request.input.file().map(Path::to_owned);
         benchmark.document = file.common.document;
         benchmark.split_between = self.request.runners;
         Ok(RunPlan {
@@ -134,10 +135,15 @@ impl Resolver<'_> {
         }
         job.failure_limit = failure_limit(plugin, job.failure_limit);
         if shorthands::is_plugin(plugin, shorthands::SEARCH_OPERATOR) {
-            controller::resolve(&mut file.config, &file.common, &job.observe)?;
+            controller::resolve(&mut file.config, &file.common, &mut job)?;
         }
         self.check_descriptors(plugin, &job)?;
-        self.warn_about_unmeasured_results(plugin, &file.config, &job);
+        self.report_all(result_keys::check(
+            plugin,
+            &file.config,
+            &job,
+            self.request.mode,
+        ));
         self.warn_about_unknown_loads(plugin, &file.config, &job);
         Ok((job, file))
     }
@@ -178,33 +184,6 @@ impl Resolver<'_> {
                     "the threshold `{}` selects the load {load:?}, but the file has only {names:?}",
                     threshold.expression()
                 ))));
-            }
-        }
-    }
-
-    /// Warns about a threshold on a result that needs a key which neither the file nor any of its entries has.
-    fn warn_about_unmeasured_results(&mut self, plugin: &Plugin, config: &Value, job: &Job) {
-        // A query may have the name of a result.
-        if job.prometheus.is_some() {
-            return;
-        }
-        let declarations = &plugin.manifest().declarations;
-        let lists = declarations
-            .common_keys
-            .iter()
-            .flat_map(|opt_in| opt_in.variants.keys());
-        let entries = lists.filter_map(|key| config[key].as_array()).flatten();
-        let sections = Vec::from_iter(entries.chain([config]));
-        for threshold in &job.thresholds {
-            let name = threshold.metric_name().unwrap_or_default();
-            let required = declarations.required_key(&name.replace('-', "_"));
-            if let Some(key) =
-                required.filter(|key| sections.iter().all(|section| section[key].is_null()))
-            {
-                (self.warn)(Warning::General(format!(
-                    "the threshold `{}` can never pass: `{name}` is measured only with the key `{key}`; add the key, or remove the threshold",
-                    threshold.expression()
-                )));
             }
         }
     }

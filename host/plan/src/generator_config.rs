@@ -51,6 +51,7 @@ pub fn read(
 /// header, variable or operand, so `--set query.version=1.30` has been parsed as the number 1.3.
 fn restore_text(config: &mut Value, item: &Override) {
     let path: Vec<&str> = item.path.iter().map(String::as_str).collect();
+    // Examples: `query.version`, `steps.0.headers.X-Id` and `steps.0.check.status.equals`.
     let ([section, name] | ["steps", _, section, name] | ["steps", _, section @ "check", _, name]) =
         path[..]
     else {
@@ -65,8 +66,10 @@ fn restore_text(config: &mut Value, item: &Override) {
     };
     let with_text = item.keep_text(value.clone());
     match (section, written_text(&with_text)) {
+        // The API server parses some parameters as numbers or booleans. All other parameters and headers are plain text.
         ("query", _) if is_typed_parameter(name) => {}
         ("query" | "headers", Some(text)) => *value = text.into(),
+        // `exists` is a boolean. Other operands and variables keep both their type and their text.
         ("check", _) if name == "exists" => {}
         ("variables" | "check", _) => *value = with_text.clone(),
         _ => {}

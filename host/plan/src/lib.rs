@@ -20,6 +20,7 @@ mod load;
 mod multiple_runs;
 mod outline;
 mod request;
+mod result_keys;
 mod runner_groups;
 mod search;
 mod second_document;

@@ -15,7 +15,11 @@ use kperf_monitoring::server_metrics::ServerMetrics;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_run::{
-    FinishedRun, driver, job::Job, output::live_progress::LiveView, run_id, setup::Setup,
+    FinishedRun, driver,
+    job::Job,
+    output::live_progress::LiveView,
+    run_id,
+    setup::{Setup, program_checks},
     target::RunTarget,
 };
 use kperf_runtime::Plugin;
@@ -24,7 +28,7 @@ use kperf_workloads::{
         self, Preparation, Role,
         kind_discovery::{self, UnknownKind},
         object_hints,
-        phases::{PreparedPhase, planned_seconds, shards_warning},
+        phases::{PreparedPhase, measured_seconds, planned_seconds, shards_warning},
         prepare_phases::prepare_phases,
         required_grants,
     },
@@ -74,6 +78,7 @@ impl Load {
         job.thresholds = columns.to_vec();
         let has_runners = matches!(self.senders, Senders::Runners { .. });
         check_thresholds(&job, &self.phases, has_runners).or_exit(Exit::Usage)?;
+        check_programs(&job, &job.setup, &self.phases).or_exit(Exit::Usage)?;
         Ok(planned_seconds(&self.phases))
     }
 
@@ -322,6 +327,7 @@ impl Resolver<'_> {
         let mode = self.request.mode;
         let has_runners = self.request.placement.is_some() || self.request.runners.is_some();
         check_thresholds(job, phases, has_runners).or_exit(Exit::Usage)?;
+        check_programs(job, &job.setup, phases).or_exit(Exit::Usage)?;
         let is_repeated = false;
         self.report_all(object_hints::warnings(phases, is_repeated));
         let is_predictable = phases.iter().all(PreparedPhase::is_predictable);
@@ -360,6 +366,17 @@ fn rate_not_supported_error(name: &str, plugin: &Plugin) -> anyhow::Error {
         format!("see `kperf-host plugin inspect {name}` for its settings")
     };
     anyhow!("--rate is not supported: plugin {name} schedules its own requests; {hint}")
+}
+
+/// Rejects a restart that the load does not reach, and thresholds on a start that the run does not time.
+pub(super) fn check_programs(
+    job: &Job,
+    setup: &Setup,
+    phases: &[PreparedPhase],
+) -> anyhow::Result<()> {
+    program_checks::check_restart(setup, measured_seconds(phases))?;
+    program_checks::check_restart_timeout(setup, job.timeout)?;
+    program_checks::check_thresholds(setup, &job.thresholds)
 }
 
 /// Rejects thresholds on metrics that the run will not measure, before any load is sent.

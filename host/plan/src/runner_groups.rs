@@ -38,7 +38,7 @@ use kperf_workloads::{
 
 use super::{
     Mode, Resolver, RunRequest, Warning,
-    load::check_thresholds,
+    load::{check_programs, check_thresholds},
     unused_flags::{Feature, UsedFeatures},
 };
 
@@ -160,6 +160,7 @@ impl GroupRequest {
                 check_untrusted_load(&group).or_exit(Exit::Usage)?;
             }
             check_thresholds(&job, group.phases(), true).or_exit(Exit::Usage)?;
+            check_programs(&job, &group.setup, group.phases()).or_exit(Exit::Usage)?;
             let mut warnings = PlannedLoad::new(group.phases()).warnings(&job);
             warnings.extend(used_features(&launcher).check_flags(&self.run.given_flags)?);
             let about_input = [

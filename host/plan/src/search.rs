@@ -18,7 +18,10 @@ use kperf_input::{
     profile::{self, CountOrAuto, PhaseOrder, Profile},
 };
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::{
+    descriptor::host_metrics::{self, Source},
+    threshold::ThresholdSpec,
+};
 use kperf_run::{job::Job, setup::Setup};
 use kperf_runtime::{Plugin, World};
 use kperf_text::file::{self, Kind};
@@ -71,6 +74,25 @@ fn spec_keys(grows: bool) -> &'static [&'static str] {
         true => &["total", "duration"],
         false => &["total", "duration", "rate"],
     }
+}
+
+/// The steps of a search must have equal conditions, and its thresholds apply to each step.
+fn check_programs(job: &Job) -> anyhow::Result<()> {
+    for program in job.setup.programs() {
+        ensure!(
+            program.restart_at.is_none(),
+            "{}: `restartAt` would disturb one step of the search; remove it, or use `kperf-host run`",
+            program.location
+        );
+    }
+    for threshold in &job.thresholds {
+        let name = threshold.metric_name().unwrap_or_default();
+        ensure!(
+            !host_metrics::has(Source::Program, name) || threshold.has_statistic(),
+            threshold.rejection("the steps of a search start no program; use `kperf-host run`")
+        );
+    }
+    Ok(())
 }
 
 /// Returns `None` for any other benchmark.
@@ -127,6 +149,7 @@ impl Resolver<'_> {
         }
         let file = request.input.file();
         let (mut job, workload) = self.step_workload(file, options)?;
+        check_programs(&job).or_exit(Exit::Usage)?;
         // The thresholds apply to each step, not to the whole run. A step has only one load.
         let thresholds: Vec<_> = job
             .thresholds
@@ -187,6 +210,7 @@ impl Resolver<'_> {
         let has_profile = config["profile"].is_object();
         let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
         let mut benchmark = self.new_benchmark(search, config, &input);
+        benchmark.input_file = file.filter(|_| document.is_some()).map(Path::to_owned);
         benchmark.document = document;
         benchmark.has_user_profile = has_profile;
         Ok(RunPlan {
@@ -232,12 +256,13 @@ impl Resolver<'_> {
             &input.files,
             self.request.namespace.clone(),
         )?;
+        check_programs(job).or_exit(Exit::Usage)?;
         self.report_all(job.setup.warnings());
         job.setup.set_seed(job.seed)?;
         job.observe = self
             .components(&file.common, &input.files, &job.target)?
             .specs;
-        controller::resolve(&mut file.config, &file.common, &job.observe)?;
+        controller::resolve(&mut file.config, &file.common, job)?;
         *content = file.config;
         Ok(())
     }

@@ -21,6 +21,8 @@ pub(super) enum Feature {
     NamedPlugin,
     Load,
     OpenLoop,
+    /// A benchmark follows single objects.
+    TrackedObjects,
     /// A threshold is evaluated in every interval, with or without a load.
     LiveThresholds,
     /// Some requests have no user agent of their own.
@@ -168,6 +170,7 @@ impl UsedFeatures {
         self.record(Feature::LocalPlugins, true);
         self.record(Feature::Load, sends_load);
         self.record(Feature::OpenLoop, sends_load);
+        self.record(Feature::TrackedObjects, imports("kperf:benchmark/tracking"));
         self.record(Feature::DefaultUserAgent, true);
         self.record(
             Feature::VirtualNodes,
@@ -180,7 +183,9 @@ impl UsedFeatures {
     pub(super) fn check_flags(&self, given: &BTreeSet<String>) -> Result<Vec<String>, ExitError> {
         let mut warnings = Vec::new();
         for flag in given {
-            if flag == "interval" && self.0.contains(&Feature::LiveThresholds) {
+            if flag == "interval" && self.0.contains(&Feature::LiveThresholds)
+                || flag == "raw-data" && self.0.contains(&Feature::TrackedObjects)
+            {
                 continue;
             }
             let missing = FLAGS.iter().find(|(feature, flags, _)| {

@@ -11,6 +11,7 @@
 mod collect_results;
 mod create_list_delete;
 mod diagnosis;
+mod end_barrier;
 mod engine_settings;
 mod job_creation;
 mod manifests;
@@ -28,6 +29,7 @@ pub use create_list_delete::{
     GroupRef, create, delete, delete_namespace, list_groups, namespace_exists,
 };
 pub use diagnosis::{MissingRunner, StartProblems, diagnose_missing_runners, diagnose_start};
+pub use end_barrier::wait_for_other_loads;
 pub use engine_settings::EngineSettings;
 pub use manifests::{GROUP_DIR, GROUP_LABEL, NAMESPACE, objects};
 pub use permissions::{add_intents, check_permissions, required_permissions};

@@ -45,6 +45,9 @@ pub struct StatusMessage {
     /// The duration of a runner's read from the store before it became ready, in milliseconds; 0 if unknown.
     #[serde(default)]
     pub round_trip_ms: u64,
+    /// Whether a ready runner has ended its load, and waits for the loads of the others.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_load_ended: bool,
     /// The verbs and resources of a runner's request series, which its report lacks; null if unknown.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub series_classes: Value,
@@ -65,6 +68,7 @@ impl StatusMessage {
             ready_unix_us: 0,
             clock_ahead_ms: None,
             round_trip_ms: 0,
+            has_load_ended: false,
             series_classes: Value::Null,
             message: String::new(),
             parts: 0,

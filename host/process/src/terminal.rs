@@ -28,9 +28,10 @@ use std::{
 
 use anyhow::Context as _;
 use kperf_engine::request::redaction::redact_output;
-use kperf_results::terminal_summary::{Style, quote_keywords};
+use kperf_results::terminal_summary::{Style, quote_keywords, wrap};
 use kperf_text as text;
-use nix::libc;
+use nix::{libc, unistd};
+use ratatui::crossterm::terminal::window_size;
 
 use self::state::TERMINAL;
 use crate::exit_code::{Exit, ExitError, OrExit as _};
@@ -72,10 +73,46 @@ pub fn print_message(text: impl fmt::Display) {
 
 /// Writes to standard error. In full-screen mode, the text is buffered until that mode ends.
 fn write(text: &[u8]) -> io::Result<()> {
-    if full_screen::try_buffer(&String::from_utf8_lossy(text)) {
+    let text = String::from_utf8_lossy(text);
+    if full_screen::try_buffer(&text) {
         return Ok(());
     }
-    io::stderr().write_all(text)
+    io::stderr().write_all(wrap_for_stderr(&text).as_bytes())
+}
+
+/// Wraps messages between words if standard error is a terminal. Otherwise, the text is unchanged.
+#[must_use]
+pub fn wrap_for_stderr(text: &str) -> String {
+    stderr_width().map_or_else(|| text.to_owned(), |width| wrap_lines(text, width))
+}
+
+fn stderr_width() -> Option<usize> {
+    // `window_size` measures the controlling terminal, and this call fails for any other file.
+    unistd::tcgetpgrp(io::stderr()).ok()?;
+    let columns = window_size().ok()?.columns;
+    (columns > 0).then_some(usize::from(columns))
+}
+
+fn wrap_lines(text: &str, width: usize) -> String {
+    let lines: Vec<String> = text
+        .split('\n')
+        .map(|line| wrap_line(line, width))
+        .collect();
+    lines.join("\n")
+}
+
+/// Wraps a line with a hanging indent. Coloured log lines, and commands that users will copy, stay in one piece.
+fn wrap_line(line: &str, width: usize) -> String {
+    let content = line.trim_start_matches(' ');
+    let is_command = content.starts_with("kperf-host ") || content.starts_with("kubectl ");
+    if line.chars().count() <= width || line.contains('\x1b') || is_command {
+        return line.to_owned();
+    }
+    let indent = " ".repeat(line.len() - content.len());
+    let first = width.saturating_sub(indent.len());
+    let lines = wrap(content, first, first.saturating_sub(2));
+    // A line break may have moved a CI command to the start of a line.
+    neutralise_ci_commands(&format!("{indent}{}", lines.join(&format!("\n{indent}  "))))
 }
 
 /// The writer for log lines.

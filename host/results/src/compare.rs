@@ -64,7 +64,7 @@ use self::{
     samples::is_quorum,
     significance::Sampling,
 };
-use crate::{names::code, run_warnings::RunWarnings};
+use crate::{controller_bottlenecks, names::code, run_warnings::RunWarnings};
 
 /// Family-wise significance level: the probability of reporting a false regression in any metric.
 const ALPHA: f64 = 0.01;
@@ -124,6 +124,8 @@ pub struct Comparison {
     pub rows: Vec<Row>,
     /// The latency breakdown as report metrics. Empty unless a latency regressed.
     pub breakdown: Vec<Metric>,
+    /// Describes the bottleneck of a controller, if the runs of one side agree on it.
+    controller_bottleneck: Option<String>,
     /// The IDs of the compared runs, by their index.
     pub(crate) run_ids: Vec<String>,
     evidence: Evidence,
@@ -301,6 +303,7 @@ fn compare_runs(
         runs,
         rows,
         breakdown: Vec::new(),
+        controller_bottleneck: controller_bottlenecks::describe_change(before, after),
         run_ids: Vec::from_iter(all_runs.iter().map(|run| run.run_id.clone())),
         evidence: Evidence {
             has_tolerance: !tolerances.is_empty(),

@@ -9,13 +9,13 @@ pub mod host_metrics;
 use std::{borrow::Cow, collections::BTreeMap, sync::LazyLock};
 
 use kperf_report::{Document, Metric, Report};
+pub(crate) use run_result::metric_visibility::Visibility;
+use run_result::metric_visibility::{DESCRIPTORS_DOCUMENT, match_pattern};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 pub use self::declaration::validate;
 use crate::{compare::Measure, threshold::quote};
-
-const DOCUMENT: &str = "kperf-host.io/metrics";
 
 #[expect(clippy::expect_used, reason = "the table is a constant")]
 static DEFAULTS: LazyLock<Descriptors> = LazyLock::new(|| {
@@ -32,6 +32,8 @@ pub struct MetricDescriptor {
     pub(crate) better: Option<Direction>,
     pub(crate) merge: Aggregation,
     pub(crate) summary: Visibility,
+    /// The noun of a cost in the block `Per object`. [`run_result::per_object`] reads it.
+    pub per_object: Option<String>,
     /// Tables have a default column for the metric.
     pub(crate) column: bool,
     /// Templates of the default columns for each value of the label `load`.
@@ -90,16 +92,6 @@ pub(crate) enum Aggregation {
     Derived,
 }
 
-/// When the terminal summary lists a metric without `--verbose`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Visibility {
-    #[default]
-    Always,
-    Nonzero,
-    Verbose,
-}
-
 /// A fact about the run that a metric supplies.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -120,6 +112,7 @@ pub(crate) enum MetricRole {
     DisruptionStart,
     /// The impact of a disruption on the measured phase in the label `phase`.
     PhaseImpact,
+    RecoveryTime,
     /// 1 if a disruption has degraded a load, otherwise 0.
     Degraded,
 }
@@ -189,7 +182,7 @@ impl Descriptors {
         let document = report
             .documents
             .iter()
-            .find(|stored| stored.name == DOCUMENT);
+            .find(|stored| stored.name == DESCRIPTORS_DOCUMENT);
         let source = document.and_then(|document| serde_json::from_str(&document.text).ok());
         source.map_or(Cow::Borrowed(&DEFAULTS), |source| {
             Cow::Owned(Self::new(source))
@@ -205,9 +198,11 @@ impl Descriptors {
         {
             metric.unit = self.get(&metric.name).unit.clone().unwrap_or_default();
         }
-        report.documents.retain(|stored| stored.name != DOCUMENT);
+        report
+            .documents
+            .retain(|stored| stored.name != DESCRIPTORS_DOCUMENT);
         report.documents.push(Document {
-            name: DOCUMENT.to_owned(),
+            name: DESCRIPTORS_DOCUMENT.to_owned(),
             text: Value::Object(self.source.clone()).to_string(),
             ..Document::default()
         });
@@ -241,16 +236,9 @@ impl Descriptors {
 
     /// Returns the text that the last wildcard has matched, and the descriptor.
     fn match_pattern<'n>(&self, name: &'n str) -> Option<(&'n str, &MetricDescriptor)> {
-        self.by_pattern.iter().find_map(|(pattern, descriptor)| {
-            let (prefix, pattern) = pattern.split_once('*')?;
-            let mut rest = name.strip_prefix(prefix)?;
-            let mut literals = pattern.split('*');
-            let suffix = literals.next_back()?;
-            for literal in literals {
-                rest = rest.split_once(literal)?.1;
-            }
-            Some((rest.strip_suffix(suffix)?, descriptor))
-        })
+        self.by_pattern
+            .iter()
+            .find_map(|(pattern, descriptor)| Some((match_pattern(pattern, name)?, descriptor)))
     }
 
     /// Returns the name of the distribution that includes this one.

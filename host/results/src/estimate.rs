@@ -10,7 +10,7 @@ mod open_loop;
 mod uncertainty;
 
 use kperf_report::{Metric, Report};
-use run_result::{Bucket, experiment::Bound};
+use run_result::{Bucket, experiment::Bound, growth};
 
 pub(crate) use self::{
     generator::MIN_LAG,
@@ -23,6 +23,7 @@ pub use self::{
 };
 use crate::{
     descriptor::{Descriptors, MetricRole},
+    growth::{Resource, resource_of},
     lower_bound::{has_restarted, lacks_time_before_restart},
 };
 
@@ -56,7 +57,8 @@ impl Estimate {
         }
     }
 
-    /// Has the bounds of the metric's label `bound`, of the bucket of a quantile, of idle time, and of a server's restart.
+    /// Has the bounds of the metric's label `bound`, of the bucket of a quantile, of a confidence interval, of idle time, and of
+    /// a server's restart.
     pub(crate) fn from_metric(metric: &Metric, report: &Report) -> Self {
         let mut estimate = Self::from_bound_label(metric, report).without_idle_time(metric, report);
         // A bucket excludes its lower boundary.
@@ -64,6 +66,10 @@ impl Estimate {
             estimate = estimate.widen(lower.next_up(), upper, Uncertainty::HistogramBucket);
         } else if Bucket::is_overflow(metric) {
             estimate.lower = metric.value.next_up();
+        }
+        if let Some([low, high]) = growth::interval(metric, report) {
+            let is_heap = resource_of(metric) == Some(Resource::Heap);
+            estimate = estimate.widen(low, high, Uncertainty::ConfidenceInterval { is_heap });
         }
         if lacks_time_before_restart(metric, report) {
             estimate = estimate.widen(metric.value, f64::INFINITY, Uncertainty::Restart);
@@ -88,6 +94,9 @@ impl Estimate {
             }
             Bound::AtLeast if Bucket::is_overflow(metric) => {
                 estimate.widen(value, f64::INFINITY, Uncertainty::HistogramBucket)
+            }
+            Bound::AtLeast if descriptor.role == Some(MetricRole::RecoveryTime) => {
+                estimate.widen(value, f64::INFINITY, Uncertainty::RecoveryNotObserved)
             }
             Bound::AtLeast => {
                 estimate.widen(value, f64::INFINITY, restart_or(Uncertainty::ScrapeGap))

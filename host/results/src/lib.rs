@@ -33,9 +33,11 @@ use kperf_toolchain as _;
 
 pub mod compare;
 pub mod component_metrics;
+mod controller_bottlenecks;
 pub mod descriptor;
 pub mod estimate;
 pub mod facts;
+pub mod growth;
 pub mod histogram;
 pub mod interval_buffer;
 pub mod interval_state;

@@ -10,12 +10,12 @@
 //! | `machineCpuSaturated` | `true` if the processes and the load generator ran out of CPU time |
 
 use kperf_report::{Labels, Report};
-use run_result::rates::measured;
+use run_result::{
+    component::{ALIAS_PREFIX, CONTROL_PLANE_PREFIX},
+    rates::measured,
+};
 
 use crate::descriptor::is_search;
-
-const CONTROL_PLANE_PREFIX: &str = "controlPlane/";
-const ALIAS_PREFIX: &str = "sameProcess/";
 
 /// The start of the target's description. The port of the target differs in every run, so it does not identify it.
 pub const CONTROL_PLANE_TARGET: &str = "local control plane";
@@ -74,8 +74,14 @@ pub fn control_plane_settings(report: &Report) -> Labels {
 }
 
 /// Returns each second name of a process, with its own name.
-pub(crate) fn aliases(report: &Report) -> impl Iterator<Item = (&str, &str)> {
+pub fn aliases(report: &Report) -> impl Iterator<Item = (&str, &str)> {
     entries(report, ALIAS_PREFIX).filter(|(alias, process)| alias != process)
+}
+
+/// False for a process whose growth a benchmark has reported, and for the local control plane, which grows with every write.
+pub fn needs_own_growth(report: &Report, component: &str) -> bool {
+    versions(report).all(|(name, _)| name != component)
+        && entries(report, ALIAS_PREFIX).all(|(_, process)| process != component)
 }
 
 /// Returns a process whose usage a benchmark has reported under the process's own name.

@@ -3,6 +3,7 @@
 pub(crate) mod line_fit;
 pub(crate) mod pooled_variance;
 pub(crate) mod sampling_error;
+pub mod trend;
 
 use serde::{Deserialize, Serialize};
 use statrs::distribution::{ContinuousCDF as _, StudentsT};

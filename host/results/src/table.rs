@@ -11,6 +11,7 @@ mod compared_columns;
 mod conclusion;
 mod duration;
 pub mod factors;
+mod failures;
 mod footnote;
 mod gate;
 mod inference;
@@ -22,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_report::{Answer, Finding, Labels, Outcome, Report};
 use run_result::{
-    RunResult, ThresholdRow,
+    RunResult, ThresholdRow, ThresholdStatus,
     experiment::{Baseline, Column, Factor, Row, Run, RunStatus, Table},
     names::metric::REQUEST_THROUGHPUT,
 };
@@ -37,6 +38,7 @@ use crate::{
         metric_extraction::measures, pass_margin, run_selection, samples::is_quorum, tolerance,
         tolerates_failures, trim, unused_tolerance, unused_tolerance_findings,
     },
+    controller_bottlenecks::VariantBottlenecks,
     overall_result::{has_unaccounted_work, no_success_outcome},
     threshold::undelivered_load,
 };
@@ -75,12 +77,15 @@ pub struct TableBuilder {
     /// The trimmed reports of each variant. Empty unless the table is a gate with default columns.
     compared: BTreeMap<Vec<String>, Vec<Report>>,
     round_trips: RoundTrips,
+    bottlenecks: VariantBottlenecks,
     loads: LoadIntensities,
     /// Set if the CPU of the machine has limited a valid run.
     machine_limit: Option<Obstacle>,
     has_thresholds: bool,
     /// Includes the thresholds that a benchmark evaluates itself.
     has_any_thresholds: bool,
+    /// The titles of the thresholds that any run failed.
+    failed_thresholds: BTreeSet<String>,
     /// Whether a run ended early, or all of its requests or of a workflow's iterations failed. The remaining runs are the
     /// better ones, so they cannot stand in for that run.
     has_outage: bool,
@@ -121,6 +126,7 @@ impl TableBuilder {
         let readings = report.and_then(|report| self.evaluate_run(&mut run, report));
         if let Some(report) = report.filter(|_| readings.is_some()) {
             self.round_trips.add(&levels, report);
+            self.bottlenecks.add(&levels, report);
             self.machine_limit = self
                 .machine_limit
                 .take()
@@ -168,7 +174,12 @@ impl TableBuilder {
             .thresholds
             .iter()
             .any(|threshold| !threshold.implicit);
-        self.has_any_thresholds |= !ThresholdRow::from_report(report).is_empty();
+        let thresholds = ThresholdRow::from_report(report);
+        self.has_any_thresholds |= !thresholds.is_empty();
+        let failed = thresholds
+            .into_iter()
+            .filter(|row| result == RunResult::Fail && row.status == ThresholdStatus::Failed);
+        self.failed_thresholds.extend(failed.map(|row| row.title));
         (run.status, run.reason) = match result {
             RunResult::Error => (RunStatus::Error, message),
             RunResult::Fail => (RunStatus::Failed, message),
@@ -208,6 +219,7 @@ impl TableBuilder {
             self.variants.clear();
             self.compared.clear();
             self.round_trips = RoundTrips::default();
+            self.bottlenecks = VariantBottlenecks::default();
         }
         is_incomplete
     }
@@ -288,6 +300,10 @@ impl TableBuilder {
         let mut gate = Gate::evaluate(&table, &effects, advisor);
         let explanations = round_trips.into_iter().map(|change| change.statement);
         table.conclusions.splice(..0, explanations);
+        // The summary shows only the first conclusions, so the bottlenecks follow the headline.
+        let bottlenecks = self.bottlenecks.statements(&table);
+        let position = table.conclusions.len().min(1);
+        table.conclusions.splice(position..position, bottlenecks);
         let comparisons =
             gate.add_comparisons(&table, &self.compared, &self.tolerances, self.stopping);
         let mut labels = Labels::new();
@@ -482,11 +498,11 @@ impl TableBuilder {
         let needs_more_runs = gate.needs_more_runs();
         let decidable = (gate.describe_decidable_tolerances())
             .filter(|_| self.stopping == Stopping::Sequential);
-        if let Some(message) = gate
-            .regression
-            .or_else(|| describe_runs(table, |run| run.status == RunStatus::Failed, "failed"))
-        {
-            return (Answer::new(Outcome::Failed, message), false);
+        let mut reasons = Vec::from_iter(gate.regression);
+        reasons.extend(failures::describe(table, &self.failed_thresholds));
+        if !reasons.is_empty() {
+            reasons.extend(self.bottlenecks.statements(table));
+            return (Answer::new(Outcome::Failed, reasons.join("; ")), false);
         }
         let problem = self.describe_inconclusive_runs(table, advisor);
         let obstacle = (self.loads.obstacle())

@@ -9,19 +9,23 @@ pub(crate) mod check;
 mod components;
 mod experiment;
 mod findings;
+mod growth;
 mod layout;
 mod loads;
 mod metrics;
 mod network;
 pub(crate) mod number_format;
+mod per_object;
 mod phase_tables;
 mod result_line;
 mod runners;
 mod sanitise_and_wrap;
 mod server_metrics;
+mod slowest_objects;
 mod thresholds;
 mod traffic;
 mod users;
+mod work_queues;
 mod workflows;
 
 use kperf_report::Report;
@@ -33,7 +37,7 @@ pub use self::{
     layout::{Field, Layout, Row, Style, Table, Tone, WIDTH},
     number_format::value as format_value,
     result_line::ResultLine,
-    sanitise_and_wrap::quote_keywords,
+    sanitise_and_wrap::{quote_keywords, wrap},
     server_metrics::format_shares,
     traffic::render_traffic,
 };
@@ -114,11 +118,18 @@ fn write_measurements(report: &Report, out: &mut Layout) {
     write_breakdown(report, out);
     phase_tables::write_bulks(report, out);
     network::write(report, out);
-    if out.is_verbose() || !(starts_with_cause(report) && lacks_samples(report)) {
+    let has_samples = out.is_verbose() || !(starts_with_cause(report) && lacks_samples(report));
+    if has_samples {
         metrics::write_distributions(report, out);
+        slowest_objects::write(report, out);
         metrics::write_metrics(report, out);
     }
+    work_queues::write(report, out);
+    if has_samples {
+        per_object::write(report, out);
+    }
     components::write(report, out);
+    growth::write(report, out);
     runners::write(report, out);
     server_metrics::write_tables(report, out);
     let mut health = server_metrics::fields(report, out);

@@ -108,6 +108,7 @@ pub(super) fn clean_up(active: &mut ActiveRun<impl Measurement>, live: &LiveView
         }
     }
     let mut outcome = measurement.delete_runners(run, live);
+    measurement.wait_for_other_updates(run);
     if let Some(plane) = run.target.control_plane() {
         let mut unfinished = None;
         if run.programs.are_running() && plane.ensure_running().is_ok() {

@@ -3,10 +3,7 @@
 //! A plan has their specs without process IDs and ports, so that thresholds and `observe` can refer to them. The run binds the
 //! specs when it starts.
 
-use std::{
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::time::Duration;
 
 use http::{Uri, uri::Scheme};
 use kperf_cluster::observe::{
@@ -50,10 +47,7 @@ pub fn plan(target: &TargetChoice, common: &CommonKeys) -> Vec<ComponentSpec> {
 }
 
 pub fn unbound_process(name: &str, kind: ProcessKind) -> ComponentSpec {
-    new_spec(
-        name,
-        Source::Process(LocalProcess::new(kind, Arc::default())),
-    )
+    new_spec(name, Source::Process(LocalProcess::new(kind, None)))
 }
 
 pub fn unbound_endpoint(name: &str) -> ComponentSpec {
@@ -77,6 +71,7 @@ fn new_endpoint() -> EndpointSpec {
         tls: None,
         service_account: None,
         metrics: Vec::new(),
+        groups: Vec::new(),
         pprof: Vec::new(),
     }
 }
@@ -107,8 +102,7 @@ pub fn select_metrics(specs: &mut [ComponentSpec], thresholds: &[ThresholdSpec])
 pub(super) fn bind_control_plane(specs: &mut [&mut ComponentSpec], plane: &ControlPlane) {
     for component in plane.components() {
         let name = component.component.program();
-        let id = Arc::new(OnceLock::from(component.pid));
-        let process = LocalProcess::new(ProcessKind::ControlPlane, id);
+        let process = LocalProcess::new(ProcessKind::ControlPlane, Some(component.pid));
         for spec in specs.iter_mut().filter(|spec| spec.name == name) {
             if let Some(endpoint) = spec.local_endpoint_mut(name) {
                 connect(endpoint, &component.endpoint);
@@ -137,10 +131,7 @@ pub(super) fn bind_program(specs: &mut Vec<ComponentSpec>, program: &StartedProc
     let Some(spec) = specs.iter_mut().find(|spec| spec.name == *name) else {
         return;
     };
-    spec.source = Source::Process(LocalProcess::new(
-        ProcessKind::Program,
-        Arc::clone(&program.pid),
-    ));
+    spec.source = Source::Process(program.local.clone());
     if let Some(endpoint) = specs
         .iter_mut()
         .find_map(|spec| spec.local_endpoint_mut(name))

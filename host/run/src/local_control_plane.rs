@@ -14,7 +14,7 @@ use std::{
 use kperf_cluster::{LoadedTarget, TargetSource};
 use kperf_engine::{StopSignal, request::redaction::redact_output};
 use kperf_input::common_keys::control_plane::ControlPlaneSpec;
-use kperf_launcher::{Component, Config, ControlPlane, Programs};
+use kperf_launcher::{AuditedUsers, Component, Config, ControlPlane, Programs};
 use kperf_process::{
     exit_code::{Exit, ExitError, OrExit as _},
     terminal::print_message,
@@ -28,7 +28,7 @@ use super::{
 };
 
 /// The user of a run. Like the users of a real cluster, it is subject to API Priority and Fairness.
-const USER: &str = "kperf-host";
+pub const USER: &str = "kperf-host";
 
 const FAILURE: &str = "the local control plane failed";
 
@@ -42,6 +42,8 @@ pub struct ControlPlaneChoice {
     /// `None` until the run is resolved, and in a validation.
     pub programs: Option<Programs>,
     pub spec: ControlPlaneSpec,
+    /// The controller whose requests the run reads from the audit log.
+    pub audited: Option<AuditedUsers>,
     /// The base of relative paths in the flags of the components.
     pub working_directory: Option<PathBuf>,
     /// Without it, the logs are kept only after a failure.
@@ -128,6 +130,7 @@ impl ControlPlaneChoice {
                 .map(|(component, settings)| (*component, settings.arguments()))
                 .collect(),
             nodes: self.spec.nodes,
+            audited: self.audited.clone(),
             working_directory: self.working_directory.clone(),
             log_directory: self.log_directory.clone(),
             ..Config::new(programs)

@@ -79,6 +79,7 @@ fn complete_report(active: &mut ActiveRun<impl Measurement>, live: &LiveView) {
         environment.insert(PREVIEW_KEY.to_owned(), true.to_string());
     }
     run.add_observation(&mut measured.report);
+    run.add_start_times(measured);
     let note = idle_time_note(&measured.report);
     measured.report.findings.extend(note);
     if let Err(error) = active.measurement.store(measured, run) {

@@ -21,9 +21,9 @@ use std::{
 
 use kperf_monitoring::server_metrics::{ObserverHandle, Point};
 use parking_lot::Mutex;
-use tokio::task::JoinSet;
+use tokio::{sync::watch, task::JoinSet};
 
-use super::{LiveThresholds, Observation};
+use super::{LiveThresholds, Observation, setup::PeriodState};
 
 /// The time for the baseline of the observed components, before a scheduled start.
 const BASELINE_LEAD: Duration = Duration::from_millis(250);
@@ -46,6 +46,8 @@ pub struct Period {
     components: Option<Arc<Observation>>,
     servers: Arc<OnceLock<ObserverHandle>>,
     bounds: Arc<Mutex<Bounds>>,
+    /// Times the restart of a started program.
+    state: watch::Sender<PeriodState>,
 }
 
 #[derive(Clone, Copy)]
@@ -56,8 +58,13 @@ struct Bounds {
 }
 
 impl Period {
-    pub(super) fn new(thresholds: LiveThresholds, components: Option<Arc<Observation>>) -> Self {
+    pub(super) fn new(
+        thresholds: LiveThresholds,
+        components: Option<Arc<Observation>>,
+        state: watch::Sender<PeriodState>,
+    ) -> Self {
         Self {
+            state,
             thresholds,
             components,
             servers: Arc::default(),
@@ -86,6 +93,7 @@ impl Period {
     /// Like [`Self::open`], if the next activity may still be set-up. The components' pprof profiles do not start, and
     /// their thresholds cannot abort the run, until [`Self::confirm_start`] or [`Self::open`] follows.
     pub async fn open_provisionally(&self, opening: Opening) {
+        self.set_measuring(false);
         let servers = self.servers.get();
         let mut scheduled = None;
         match opening {
@@ -110,10 +118,18 @@ impl Period {
             components.begin(scheduled).await;
         }
         self.bounds.lock().start = SystemTime::now();
+        let start = scheduled.unwrap_or_else(Instant::now);
+        self.state.send_modify(|state| state.start = Some(start));
+    }
+
+    fn set_measuring(&self, is_measuring: bool) {
+        self.state
+            .send_modify(|state| state.is_measuring = is_measuring);
     }
 
     /// Starts the components' pprof profiles, and lets their thresholds abort the run.
     pub fn confirm_start(&self) {
+        self.set_measuring(true);
         if let Some(components) = &self.components {
             components.confirm_start(&self.thresholds);
         }
@@ -121,6 +137,7 @@ impl Period {
 
     /// Undoes [`Self::confirm_start`] until the next opening, because a set-up or a warm-up follows.
     pub async fn cancel_start(&self) {
+        self.set_measuring(false);
         if let Some(components) = &self.components {
             components.cancel_start().await;
         }
@@ -138,6 +155,7 @@ impl Period {
 
     /// Takes the last values now. They count unless [`Self::resume`] follows.
     pub async fn close_provisionally(&self) {
+        self.set_measuring(false);
         self.bounds.lock().end = Some(SystemTime::now());
         // The components come first, because the API server may be one of them and is busy with its scrape.
         if let Some(components) = &self.components {
@@ -154,6 +172,7 @@ impl Period {
 
     /// Undoes [`Self::close_provisionally`], because more measured work follows.
     pub fn resume(&self) {
+        self.set_measuring(true);
         self.bounds.lock().end = None;
         if let Some(components) = &self.components {
             components.resume();
@@ -165,6 +184,7 @@ impl Period {
 
     /// Ends the period. Does not wait for the last values. Only the first call has an effect.
     pub fn close(&self) {
+        self.state.send_modify(|state| state.has_ended = true);
         self.bounds.lock().end.get_or_insert_with(SystemTime::now);
         if let Some(components) = &self.components {
             components.end();

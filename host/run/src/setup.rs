@@ -38,14 +38,17 @@ use kperf_runtime::{Plugin, SetupOptions};
 use kperf_variables::{Variables, used_in};
 use serde_json::{Map, Value};
 
-pub(super) use self::stage::{check_programs, set_up};
 pub use self::{
     apply::SetupListener,
-    programs::{Programs, StartedProcess, checks as program_checks},
+    programs::{Programs, Restart, StartedProcess, checks as program_checks},
 };
 use self::{
     documents::Document,
     object_template::{CRD_KIND, ObjectTemplate, Renderer},
+};
+pub(super) use self::{
+    programs::PeriodState,
+    stage::{check_programs, set_up},
 };
 use crate::run_id;
 
@@ -355,6 +358,23 @@ impl Setup {
         self.programs().next().is_some()
     }
 
+    /// Counts the objects that a program finds at its start: the copies of earlier entries with a `count`, and their custom
+    /// resources. Other single objects, such as a CRD or a role, only install the program.
+    fn existing_objects(&self, program: &ProgramSpec) -> u64 {
+        let is_earlier =
+            |step: &&Step| !matches!(step, Step::Start(other) if other.name == program.name);
+        let templates = self
+            .steps
+            .iter()
+            .take_while(is_earlier)
+            .filter_map(Step::template);
+        let objects = templates.filter(|template| {
+            let mut defined = self.defined_kinds.iter();
+            template.count > 1 || defined.any(|defined| defined.kind == template.first().kind)
+        });
+        objects.map(|template| template.count).sum()
+    }
+
     fn templates(&self) -> impl Iterator<Item = &ObjectTemplate> {
         self.steps.iter().filter_map(Step::template)
     }
@@ -391,7 +411,14 @@ impl Setup {
             }
             Step::Create { template, .. } => format!("create {}", template.describe()),
             Step::Start(program) => {
-                format!("start the program {} as {}", program.program, program.name)
+                let restart = program.restart_at.map_or_else(String::new, |at| {
+                    let seconds = kperf_text::seconds(at.as_secs_f64());
+                    format!("; kill it {seconds} into the measurement, and start it again")
+                });
+                format!(
+                    "start the program {} as {}{restart}",
+                    program.program, program.name
+                )
             }
             Step::Wait(duration) => format!("wait {}", kperf_text::seconds(duration.as_secs_f64())),
         }));

@@ -19,7 +19,7 @@ use kperf_cluster::{
 };
 use kperf_input::common_keys::substitute_run_scope;
 use kperf_monitoring::{
-    observe::Observer,
+    observe::{CostSources, Observer},
     server_metrics::{ServerMetrics, request_labels::SeriesClasses},
 };
 use kperf_process::{
@@ -104,7 +104,8 @@ impl Run {
         for program in programs.processes() {
             local_components::bind_program(&mut job.observe, program);
         }
-        let observation = start_observation(&mut job, &target, &id).or_exit(Exit::Failure)?;
+        let observation =
+            start_observation(&mut job, &target, &programs, &id).or_exit(Exit::Failure)?;
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
         let exporters = Exporters::start_with_labels(outputs, &id, &job.labels, &job.invocation)?;
@@ -118,7 +119,11 @@ impl Run {
         );
         let latest_cleanup_command = LatestCommand::default();
         Ok(Self {
-            period: Period::new(thresholds.clone(), observation.clone()),
+            period: Period::new(
+                thresholds.clone(),
+                observation.clone(),
+                programs.period.clone(),
+            ),
             timeout: Timeout::new(job.timeout),
             ledger: Arc::new(cleanup_command::new_ledger(
                 &id,
@@ -228,12 +233,18 @@ impl Run {
 fn start_observation(
     job: &mut Job,
     target: &RunTarget,
+    programs: &Programs,
     id: &str,
 ) -> anyhow::Result<Option<Arc<Observation>>> {
     if job.observe.is_empty() {
         return Ok(None);
     }
-    let observer = Observer::start(&target.server, &job.observe, &job.invocation.shutdown)?;
+    let costs = CostSources {
+        scrapes: programs.scrapes.clone(),
+        ..CostSources::default()
+    };
+    let shutdown = &job.invocation.shutdown;
+    let observer = Observer::start_with_costs(&target.server, &job.observe, shutdown, &costs)?;
     let plane = target.control_plane();
     // The API server of a local control plane is a component itself, so its charts need no scrapes.
     if plane.is_none() && job.server == (ServerMetrics::BeforeAndAfter { explicit: false }) {

@@ -74,6 +74,9 @@ pub trait Measurement {
     /// Returns the record of the objects that the loads have created so far.
     fn load_objects(&self, run: &Run) -> LoadObjects;
 
+    /// Waits for other processes whose updates could remove the labels that the cleanup is about to add.
+    fn wait_for_other_updates(&self, _run: &Run) {}
+
     /// Removes whatever could still use the run's objects.
     fn delete_runners(&mut self, _run: &Run, _live: &LiveView) -> CleanupOutcome {
         CleanupOutcome::default()

@@ -54,6 +54,8 @@ impl<T> BenchmarkHost for T where
 {
 }
 
+/// Defines the functions of all benchmark interfaces. [`Runtime::new`](crate::Runtime::new) explains why this is `#[inline]`.
+#[inline]
 pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     use interfaces::{cluster, load, nodes, prometheus, run, servers, tracking};
 

@@ -216,11 +216,17 @@ pub(crate) fn exporter_linker(engine: &wasmtime::Engine) -> wasmtime::Result<Lin
     Ok(linker)
 }
 
-pub(crate) fn benchmark_linker(engine: &wasmtime::Engine) -> wasmtime::Result<Linker<Guest>> {
+/// Adds the functions of some interfaces to a linker.
+pub(crate) type AddToLinker = fn(&mut Linker<Guest>) -> wasmtime::Result<()>;
+
+pub(crate) fn benchmark_linker(
+    engine: &wasmtime::Engine,
+    add_benchmark_interfaces: AddToLinker,
+) -> wasmtime::Result<Linker<Guest>> {
     let mut linker = Linker::new(engine);
     wasi::add_to_benchmark_linker(&mut linker)?;
     logging::add_to_linker::<Guest, HasSelf<Guest>>(&mut linker, |guest| guest)?;
-    benchmark::add_to_linker(&mut linker)?;
+    add_benchmark_interfaces(&mut linker)?;
     Ok(linker)
 }
 

@@ -58,6 +58,7 @@ pub struct Runtime {
     precompiled_dir: Option<PathBuf>,
     subprocess_runner: Option<SubprocessRunner>,
     on_compilation: Option<CompilationHook>,
+    add_benchmark_interfaces: instance_state::AddToLinker,
     /// Each backend is started when a plugin first needs it.
     optimizing: OnceLock<Result<Backend, PluginError>>,
     baseline: OnceLock<Result<Backend, PluginError>>,
@@ -88,7 +89,10 @@ impl Backend {
             components: Mutex::default(),
             sync_linker: instance_state::sync_linker(&engine)?,
             exporter_linker: instance_state::exporter_linker(&engine)?,
-            benchmark_linker: instance_state::benchmark_linker(&engine)?,
+            benchmark_linker: instance_state::benchmark_linker(
+                &engine,
+                runtime.add_benchmark_interfaces,
+            )?,
             engine,
         })
     }
@@ -118,6 +122,9 @@ impl Runtime {
     /// # Errors
     ///
     /// Fails if this machine cannot run WebAssembly.
+    // The bindings of the benchmark interfaces are most of this crate's machine code, but a load never calls them. Only this
+    // function refers to them, so `#[inline]` moves them to the calling crate, which the profile `quick` does not optimise.
+    #[inline]
     pub fn new(config: RuntimeConfig) -> Result<Self, PluginError> {
         let mut runtime = Self {
             cache_dir: config.cache_dir,
@@ -127,6 +134,7 @@ impl Runtime {
             precompiled_dir: config.precompiled_dir,
             on_compilation: config.on_compilation,
             limits: Arc::new(config.limits),
+            add_benchmark_interfaces: crate::benchmark::add_to_linker,
             optimizing: OnceLock::new(),
             baseline: OnceLock::new(),
         };

@@ -5,7 +5,7 @@ use std::{fmt, net::IpAddr, sync::Arc};
 use http::{HeaderMap, header::AUTHORIZATION};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, SanType,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
 use rustls::{
     RootCertStore, ServerConfig,
@@ -40,7 +40,7 @@ pub(crate) enum Identity {
 impl Credentials {
     /// Generates the CA, a server certificate (for loopback and the listen address) and a client certificate.
     pub(crate) fn generate(listen: IpAddr) -> Result<(Self, ServerConfig), SimError> {
-        let ca_key = KeyPair::generate()?;
+        let ca_key = generate_key()?;
         let mut ca = CertificateParams::default();
         ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         ca.distinguished_name = common_name("kperf-sim-ca");
@@ -65,7 +65,7 @@ impl Credentials {
                 server.subject_alt_names.push(SanType::IpAddress(address));
             }
         }
-        let server_key = KeyPair::generate()?;
+        let server_key = generate_key()?;
         let server_cert = server.signed_by(&server_key, &issuer)?;
 
         let mut client = CertificateParams::default();
@@ -73,14 +73,10 @@ impl Credentials {
         name.push(DnType::OrganizationName, "system:masters");
         client.distinguished_name = name;
         client.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        let client_key = KeyPair::generate()?;
+        let client_key = generate_key()?;
         let client_cert = client.signed_by(&client_key, &issuer)?;
 
-        #[expect(
-            deprecated,
-            reason = "the simulator needs no post-quantum key exchange"
-        )]
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crypto_provider());
         let mut roots = RootCertStore::empty();
         roots.add(ca_cert.der().clone())?;
         let verifier =
@@ -122,6 +118,24 @@ impl Credentials {
             && constant_time_eq(token, self.token.as_bytes());
         is_valid.then_some(Identity::Admin)
     }
+}
+
+/// Without P-384, which rustls would choose even if the client prefers a faster key exchange.
+#[expect(
+    deprecated,
+    reason = "the simulator needs no post-quantum key exchange"
+)]
+fn crypto_provider() -> rustls::crypto::CryptoProvider {
+    use rustls::crypto::ring::{default_provider, kx_group};
+    rustls::crypto::CryptoProvider {
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1],
+        ..default_provider()
+    }
+}
+
+/// Signatures with P-384, which is rcgen's default, would take most of the CPU time of a short run.
+fn generate_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }
 
 fn common_name(name: &str) -> DistinguishedName {

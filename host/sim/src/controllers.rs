@@ -27,7 +27,7 @@ mod volume_claim;
 mod watched_kinds;
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
     time::Duration,
 };
@@ -117,8 +117,8 @@ struct Worker {
     /// The pods and VirtualMachineInstances of each controlling owner.
     members: Members,
     nodes: Nodes,
-    /// All pods that use resources, by namespace and name.
-    placements: HashMap<(String, String), Placement>,
+    /// All pods that use resources, by namespace and name. A hash table would pause the controllers whenever it doubles.
+    placements: BTreeMap<(String, String), Placement>,
     /// The same pods, by node.
     pods_by_node: HashMap<String, BTreeSet<(String, String)>>,
     unscheduled: Unscheduled,
@@ -140,7 +140,7 @@ impl Worker {
             queue: Queue::default(),
             members: Members::default(),
             nodes: Nodes::default(),
-            placements: HashMap::new(),
+            placements: BTreeMap::new(),
             pods_by_node: HashMap::new(),
             unscheduled: Unscheduled::default(),
             daemon_sets: BTreeSet::new(),

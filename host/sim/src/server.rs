@@ -9,6 +9,7 @@ use std::{
         atomic::{AtomicBool, AtomicU64, Ordering},
     },
     task::{Context, Poll},
+    time::Duration,
 };
 
 use hyper::{body::Incoming, service::service_fn};
@@ -24,6 +25,9 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use crate::handler::{SharedState, handle};
+
+/// How long an HTTP/1.1 connection may wait for its next request, as in kube-apiserver.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// State shared by a connection and its requests.
 #[derive(Debug, Default)]
@@ -132,7 +136,7 @@ pub(crate) async fn accept(
             Err(error) => {
                 // Usually there are too many open files, so wait until some connections have ended.
                 tracing::warn!(%error, "the simulator cannot accept a connection");
-                tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+                tokio::time::sleep(Duration::from_millis(10)).await;
             }
         }
     }
@@ -199,7 +203,10 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut builder = auto::Builder::new(TokioExecutor::new());
-    builder.http1().timer(TokioTimer::new());
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(IDLE_TIMEOUT);
     builder
         .http2()
         .timer(TokioTimer::new())

@@ -83,7 +83,8 @@ The rate (with --grow, the number of objects, nodes or watchers) doubles while a
 then narrows the range. A step lasts 5 s, or up to 60 s if the thresholds require it: long enough to collect ten \
 samples above the highest percentile in a threshold, and at least twice the latency that a threshold allows. A step \
 also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the \
-upper bound. Clients scale with the rate unless --client is a number.
+upper bound. A pass above the throughput of the failed steps must also pass a step that outlasts the burst of a \
+rate limiter. Clients scale with the rate unless --client is a number.
 
 The exit code is 3 if the result is inconclusive: the thresholds pass at every rate or at none, the load generator \
 was saturated, or the search timed out before finding the highest rate to within 10 %.

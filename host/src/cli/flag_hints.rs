@@ -106,6 +106,19 @@ pub(super) fn local_with_count(command: &Command, arguments: &[OsString]) -> Opt
         .then(|| format!("--local takes no value here; use --local --runners {count}"))
 }
 
+/// Detects hey's `-n 1000` in `run`. clap would take the number for a namespace.
+pub(super) fn count_as_namespace(command: &Command, arguments: &[OsString]) -> Option<String> {
+    // Only `run` has this flag.
+    find_flag(command, "profile")?;
+    let count = arguments.windows(2).find_map(|pair| match pair {
+        [flag, count] if flag == "-n" => count.to_str()?.parse::<u64>().ok(),
+        _ => None,
+    })?;
+    Some(format!(
+        "-n selects a namespace; use '--total N' for the number of requests, or '--namespace {count}'"
+    ))
+}
+
 /// Replaces clap's tips, which rely on similar spelling alone, if the unexpected argument is known from another tool.
 pub(super) fn add_hints(error: &mut clap::Error, command: &Command, arguments: &[OsString]) {
     // clap builds the usage line from the flags that it has parsed or suggested, which are unrelated to the error.

@@ -30,7 +30,10 @@ pub struct OutputArgs {
         hide_short_help = true
     )]
     pub output_sets: Vec<String>,
-    /// Record every request and pass the records to the exporters; memory use grows with the length of the run.
+    /// Record every request of a load, and every object that a benchmark measures.
+    ///
+    /// The exporters receive the requests; memory use grows with their number. The objects are streamed to
+    /// NAME.objects.jsonl, next to the first output file or else in the current directory.
     #[arg(long, hide_short_help = true)]
     pub raw_data: bool,
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Arg, Args};
 use kperf_formats::status_pattern::StatusPattern;
 use kperf_input::{overrides::Override, settings::Origin, units::parse_factor};
 use kperf_plan::{Input, RunRequest};
@@ -82,6 +82,7 @@ fn to_request(args: &RunArgs, invocation: &Invocation) -> Result<RunRequest, Exi
   kperf-host run --plugin quorum_list --sim --total 1000 \\
     --output pushgateway=http://127.0.0.1:9091")]
 #[command(
+    mut_args(select_for_short_help),
     mut_arg("only_users", |arg| arg.hide_short_help(true)),
     mut_arg("exclude_users", |arg| arg.hide_short_help(true))
 )]
@@ -129,6 +130,8 @@ pub struct RunArgs {
         hide_short_help = true
     )]
     pub expect: Vec<StatusPattern>,
+    /// Load profile to run; unrelated to Go's pprof profiles.
+    ///
     /// Like FILE, but always read as a load profile (kperf's format, plus `plugin:` entries).
     #[arg(
         long,
@@ -167,4 +170,13 @@ pub struct RunArgs {
     pub allow: AllowArgs,
     #[command(flatten)]
     pub experiment: ExperimentArgs,
+}
+
+/// Selects the shared flags that `run -h` shows. Most runs need no runners.
+fn select_for_short_help(arg: Arg) -> Arg {
+    match arg.get_id().as_str() {
+        "observe" | "tolerances" => arg.hide_short_help(false),
+        "runner_image" | "local" | "runners" => arg.hide_short_help(true),
+        _ => arg,
+    }
 }

@@ -148,7 +148,7 @@ pub struct LoadRunArgs {
     ///
     /// The namespace is the value of `$namespace`. It is never deleted; only the run's own objects are. Needs no
     /// permission outside the namespace.
-    #[arg(long, value_name = "NAME", value_parser = parse_namespace, help_heading = "Target")]
+    #[arg(long, short, value_name = "NAME", value_parser = parse_namespace, help_heading = "Target")]
     pub namespace: Option<String>,
     /// Number of runners that share the load.
     ///

@@ -37,7 +37,7 @@ pub struct RunnersArgs {
     pub rg_affinity: Vec<(String, Vec<String>)>,
     #[command(flatten)]
     pub resources: RunnerResourceArgs,
-    /// Generate the load from local processes, one per runner.
+    /// Run the runners as local processes; does not select a local cluster.
     #[arg(long)]
     pub local: bool,
 }

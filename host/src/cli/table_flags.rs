@@ -14,8 +14,9 @@ pub struct TableArgs {
     /// Value that the other variants are compared with.
     #[arg(long, value_name = "NAME=VALUE", hide_short_help = true)]
     pub baseline: Option<String>,
-    /// Pass only if the runs rule out a larger regression, such as 5%.
+    /// Largest acceptable regression, such as 5%.
     ///
+    /// The result is a pass only if the runs rule out a larger regression.
     /// The measures are those of `compare`, as in 'p99 10%'. Repeatable.
     #[arg(
         long = "tolerance",

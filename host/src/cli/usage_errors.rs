@@ -24,10 +24,15 @@ pub fn parse(
         ));
         return Err(Exit::Usage);
     }
-    if arguments.iter().any(|argument| argument == "--local") {
+    if arguments
+        .iter()
+        .any(|argument| argument == "--local" || argument == "-n")
+    {
         let root = Cli::command();
         let command = flag_hints::selected_command(&root, &arguments);
-        if let Some(message) = flag_hints::local_with_count(command, &arguments) {
+        let message = flag_hints::local_with_count(command, &arguments)
+            .or_else(|| flag_hints::count_as_namespace(command, &arguments));
+        if let Some(message) = message {
             terminal::print_message(format_args!("error: {message}"));
             return Err(Exit::Usage);
         }
@@ -51,9 +56,9 @@ pub fn parse(
 /// Prints clap's help or error.
 pub(super) fn print(error: &clap::Error) -> Exit {
     let text = error.to_string();
-    let redacted = redact_urls(&text);
-    if error.use_stderr() && redacted != text {
-        terminal::print(&redacted, true).ok();
+    let message = terminal::wrap_for_stderr(&redact_urls(&text));
+    if error.use_stderr() && message != text {
+        terminal::print(&message, true).ok();
     } else {
         // Ignore write errors: the reader may have closed the pipe.
         error.print().ok();

@@ -30,6 +30,7 @@ mod plugin_execution;
 mod plugin_thresholds;
 mod progress;
 mod prometheus;
+mod raw_object_file;
 mod result_recorder;
 mod retry_report;
 mod run_context;
@@ -41,7 +42,7 @@ mod stalled_waits;
 mod threshold_validation;
 mod virtual_nodes;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use kperf_cluster::{
     RunId,
@@ -57,6 +58,7 @@ use kperf_run::{
     FinishedRun, driver,
     job::{Job, Mode},
     output::live_progress::LiveView,
+    setup::program_checks,
 };
 use kperf_runtime::Plugin;
 use parking_lot::Mutex;
@@ -76,7 +78,9 @@ pub struct Benchmark {
     pub plugin: Arc<Plugin>,
     /// Already validated by [`Plugin::resolve_config`].
     pub config: Value,
-    /// The file that `config` was read from, for the locations of errors.
+    /// The file that an error in the configuration names. The plugin may read this file itself.
+    pub input_file: Option<PathBuf>,
+    /// The content of `input_file` if `config` was read from it, for the lines of errors.
     pub document: Option<Arc<Document>>,
     /// Files that the plugin may read.
     pub files: FileAccess,
@@ -116,6 +120,7 @@ impl Benchmark {
             files: files.for_plugin(&plugin),
             plugin,
             config,
+            input_file: None,
             document: None,
             allowed_programs: Vec::new(),
             allowed_urls: Vec::new(),
@@ -156,6 +161,9 @@ pub fn check_thresholds(
     benchmark: &Benchmark,
     thresholds: &[ThresholdSpec],
 ) -> anyhow::Result<()> {
+    // The plugin knows its own length.
+    program_checks::check_restart_timeout(&job.setup, job.timeout)?;
+    program_checks::check_thresholds(&job.setup, thresholds)?;
     threshold_validation::PlannedBenchmark::new(benchmark, job).check_thresholds(thresholds)
 }
 

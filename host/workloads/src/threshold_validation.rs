@@ -25,6 +25,7 @@ use kperf_results::{
 };
 use kperf_run::run_id;
 
+pub(crate) use self::components::growth_problem;
 pub use self::{components::component_problem, warnings::threshold_warnings};
 use crate::load::{
     generator_request_source::{self, PhaseContext},
@@ -147,9 +148,16 @@ impl<'a> PlannedLoad<'a> {
             Some(_) if may_be_query && threshold.options().is_empty() => None,
             Some(_) if threshold.is_on_components() => {
                 let plugin_components = &[];
-                component_problem(threshold, self.components, plugin_components)
+                growth_problem(threshold)
+                    .or_else(|| component_problem(threshold, self.components, plugin_components))
             }
             Some(_) if may_be_query => None,
+            // The plan checks these against the set-up.
+            Some(name)
+                if host_metrics::has(Source::Program, name) && !threshold.has_statistic() =>
+            {
+                None
+            }
             Some(name) => self.metric_problem(threshold, &name.replace('-', "_")),
             None => series_label_problem(threshold),
         }
@@ -237,9 +245,17 @@ pub fn host_metric_problem(
         return series_label_problem(threshold);
     }
     if host_metrics::has(Source::Server, name) && threshold.has_statistic() {
-        let example = threshold.example(r#"server_latency{quantile="0.99"}"#, "<= 1s");
+        let (value, selector, limit) = match name {
+            "server_memory" => ("the peak", r#"server_memory{when="max"}"#, "<= 2GiB"),
+            _ => (
+                "a percentile",
+                r#"server_latency{quantile="0.99"}"#,
+                "<= 1s",
+            ),
+        };
+        let example = threshold.example(selector, limit);
         return Some(format!(
-            "`{name}` takes no statistic; select a percentile with a label, as in `{example}`"
+            "`{name}` takes no statistic; select {value} with a label, as in `{example}`"
         ));
     }
     label_problem(threshold, name, has_runners).or_else(|| threshold.unit_problem())
@@ -277,7 +293,10 @@ fn describe_unknown_metric(threshold: &ThresholdSpec, name: &str) -> String {
         let example = threshold.example(&format!("{name} p99"), "< 1s");
         return format!("`{name}` needs a statistic, as in `{example}`");
     }
-    if host_metrics::has(Source::Load, name) || is_series_counter(name) {
+    if host_metrics::has(Source::Load, name)
+        || host_metrics::has(Source::Program, name)
+        || is_series_counter(name)
+    {
         let example = threshold.example(name, "<= 10");
         return format!("`{name}` is a single value; remove the statistic, as in `{example}`");
     }
@@ -288,10 +307,15 @@ fn describe_unknown_metric(threshold: &ThresholdSpec, name: &str) -> String {
             .is_some_and(|digits| digits.parse::<f64>().is_ok());
     let synonym = if is_statistic { "latency" } else { &lowercase };
     let example = SYNONYMS.iter().find(|(_, names)| names.contains(&synonym));
-    let candidates = [Source::Load, Source::Component, Source::Server]
-        .into_iter()
-        .flat_map(host_metrics::names)
-        .chain(distributions().map(|name| -> &str { name }));
+    let candidates = [
+        Source::Load,
+        Source::Component,
+        Source::Program,
+        Source::Server,
+    ]
+    .into_iter()
+    .flat_map(host_metrics::names)
+    .chain(distributions().map(|name| -> &str { name }));
     let hint = match (example, closest_match(name, candidates)) {
         (Some(((subject, comparison), _)), _) => format!(
             "write it like `{}`;",

@@ -24,6 +24,9 @@ use crate::target::{credentials::snapshot::CredentialSnapshot, tcp_connector::Di
 const USER_AGENT: &str = concat!("kperf-host/", env!("CARGO_PKG_VERSION"), " (api-client)");
 /// The same as in kube's default client.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// A request fails if the server closes its idle connection just as it is reused, and a create cannot be retried then.
+/// kube-apiserver closes such connections after 90 s, and many load balancers after 60 s.
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// How requests share connections.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +44,7 @@ pub(crate) fn connect(target: &Target, mode: ConnectionMode) -> Result<kube::Cli
     tls::install_ring_provider();
     let dial = Dialer::with_proxy(target.proxy.clone(), CONNECT_TIMEOUT);
     let mut http = HttpClient::builder(TokioExecutor::new());
+    http.pool_idle_timeout(POOL_IDLE_TIMEOUT);
     let connector = match &target.tls {
         Some(tls) => {
             let mut config = (*tls.config).clone();

@@ -19,6 +19,8 @@ pub(crate) struct Pager {
     first: PreparedRequest,
     next: Option<PreparedRequest>,
     restarts: u32,
+    /// The version of the list, once a page has arrived.
+    resource_version: String,
 }
 
 impl Pager {
@@ -27,6 +29,7 @@ impl Pager {
             next: Some(first.clone()),
             first,
             restarts: 0,
+            resource_version: String::new(),
         }
     }
 
@@ -60,6 +63,7 @@ impl Pager {
             response => response?,
         };
         let mut list = transport::parse_json(self.first.series(), &body)?;
+        self.resource_version = string_or_empty(&list["metadata"]["resourceVersion"]);
         let token = list["metadata"]["continue"].as_str().unwrap_or_default();
         self.next = (!token.is_empty()).then(|| self.first.with_continue_token(token));
         Ok(Some(take_items(&mut list)))
@@ -146,6 +150,16 @@ impl Cluster {
         resource: &Resource,
         scope: &Scope,
     ) -> Result<Vec<Value>, ApiFailure> {
+        let (metadata, _) = self.list_metadata_and_version(resource, scope).await?;
+        Ok(metadata)
+    }
+
+    /// Also returns the resource version from which a watch continues the list.
+    pub(crate) async fn list_metadata_and_version(
+        &self,
+        resource: &Resource,
+        scope: &Scope,
+    ) -> Result<(Vec<Value>, String), ApiFailure> {
         let mut pager = Pager::for_metadata(resource, scope)?;
         let mut metadata = Vec::new();
         while let Some(request) = pager.next_request() {
@@ -157,7 +171,7 @@ impl Cluster {
                 None => metadata.clear(),
             }
         }
-        Ok(metadata)
+        Ok((metadata, pager.resource_version))
     }
 
     /// Returns the namespace and name of up to `limit` objects.

@@ -6,7 +6,7 @@
 
 use std::{
     borrow::Cow,
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet},
     ops::Range,
     sync::Arc,
 };
@@ -14,6 +14,7 @@ use std::{
 use serde::Deserialize;
 
 use super::{
+    chunked_vec::ChunkedVec,
     compiled_spec::{self, Plan},
     error::TrackError,
     event_feed::{EventFeed, ObjectEvent},
@@ -151,9 +152,10 @@ pub struct ObjectStore {
     name: String,
     plan: Arc<Plan>,
     max_objects: usize,
-    objects: Vec<TrackedObject>,
-    index: HashMap<Uid, u32>,
-    namespaces: HashSet<Arc<str>>,
+    objects: ChunkedVec<TrackedObject>,
+    /// The position of each object in `objects`. A hash table would pause the tracker whenever it doubles.
+    index: BTreeMap<Uid, u32>,
+    namespaces: BTreeSet<Arc<str>>,
     captured: Interner,
     /// The queue for [`Self::take_events`], set by its first call. From then on, captures go into the queued events instead of
     /// the objects, and objects are removed when they are deleted.
@@ -180,9 +182,9 @@ impl ObjectStore {
             plan: Arc::new(plan),
             // Object indices are 32 bits wide.
             max_objects: options.max_objects.min(u32::MAX as usize),
-            objects: Vec::new(),
-            index: HashMap::new(),
-            namespaces: HashSet::new(),
+            objects: ChunkedVec::new(),
+            index: BTreeMap::new(),
+            namespaces: BTreeSet::new(),
             captured: Interner::new(options.max_capture_bytes),
             feed: None,
             counts,
@@ -204,10 +206,8 @@ impl ObjectStore {
     /// objects.
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
         let end = range.end.min(self.objects.len());
-        self.objects
-            .get(range.start..end)
-            .unwrap_or_default()
-            .iter()
+        (range.start..end)
+            .filter_map(|index| self.objects.get(index))
             .map(TrackedObject::to_record)
             .collect()
     }
@@ -319,8 +319,10 @@ impl ObjectStore {
         let plan = Arc::clone(&self.plan);
         // Iterate backwards, because `remove` moves the last object into the gap.
         for index in (0..self.objects.len()).rev() {
-            let object = &mut self.objects[index];
-            if object.alive && object.list_generation != self.list_generation {
+            if let Some(object) = self.objects.get_mut(index)
+                && object.alive
+                && object.list_generation != self.list_generation
+            {
                 infer_deletion(object, &plan, &mut self.counts, received_ns);
                 if let Some(feed) = &mut self.feed {
                     feed.push(ObjectEvent::new(object, received_ns));
@@ -462,7 +464,9 @@ impl ObjectStore {
     }
 
     fn remove(&mut self, index: usize) {
-        let removed = self.objects.swap_remove(index);
+        let Some(removed) = self.objects.swap_remove(index) else {
+            return;
+        };
         let position = self.index.remove(&removed.uid);
         if let Some((moved, position)) = self.objects.get(index).zip(position) {
             self.index.insert(moved.uid.clone(), position);

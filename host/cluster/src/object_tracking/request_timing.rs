@@ -2,7 +2,7 @@
 
 use std::{
     borrow::Cow,
-    collections::{HashMap, hash_map::Entry},
+    collections::{BTreeMap, btree_map::Entry},
     hash::{BuildHasher as _, RandomState},
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
@@ -43,18 +43,20 @@ pub struct Writes {
 /// The request timings of all objects that a run created, keyed by resource, namespace, name and UID. An object that is
 /// recreated under the same name is a different object.
 ///
-/// The key is stored as a 128-bit keyed hash, so a timing costs at most 75 bytes regardless of the length of its name.
+/// The key is stored as a 128-bit keyed hash, so a timing costs under 100 bytes regardless of the length of its name.
 /// The probability of a collision among a million objects is 10^-27.
+///
+/// The maps are B-trees, because a hash table would delay requests and their timestamps whenever it doubles.
 #[derive(Debug, Default)]
 pub struct RequestTimings {
     hashers: [RandomState; 2],
-    timings: Mutex<HashMap<u128, RequestTiming>>,
+    timings: Mutex<BTreeMap<u128, RequestTiming>>,
     has_recorded: AtomicBool,
     /// Separate from `timings`, because most objects are never changed.
-    writes: Mutex<HashMap<u128, Writes>>,
+    writes: Mutex<BTreeMap<u128, Writes>>,
     /// The send times of the creations of objects that may own others, by the hash of their namespace and name. A name has
     /// several times if the run recreates the object.
-    owners_sent_ns: Mutex<HashMap<u64, Vec<u64>>>,
+    owners_sent_ns: Mutex<BTreeMap<u64, Vec<u64>>>,
 }
 
 impl RequestTimings {

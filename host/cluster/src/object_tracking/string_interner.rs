@@ -1,69 +1,71 @@
 //! String interning for values that many objects share.
 
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher as _, RandomState},
+    sync::Arc,
+};
+
+/// The number of strings that a cache miss checks for removal. A miss adds at most one string, so the sweep outpaces the growth.
+const SWEEP_STEP: usize = 3;
 
 /// A set of shared strings with a limit on their total size.
 #[derive(Debug)]
 pub(crate) struct Interner {
-    strings: HashSet<Arc<str>>,
+    hasher: RandomState,
+    /// Keyed by hash, because captured JSON values have long common prefixes and are slow to compare.
+    strings: BTreeMap<u64, Arc<str>>,
     bytes: usize,
     max_bytes: usize,
-    /// The number of strings at which unused strings are removed.
-    sweep_threshold: usize,
-    /// The number of cache misses since the last sweep.
-    misses_since_sweep: usize,
+    /// The hash at which the sweep continues.
+    sweep_cursor: u64,
 }
-
-/// A sweep is not worthwhile with fewer strings than this.
-const MIN_SWEEP_THRESHOLD: usize = 1024;
 
 impl Interner {
     pub(crate) fn new(max_bytes: usize) -> Self {
         Self {
-            strings: HashSet::new(),
+            hasher: RandomState::new(),
+            strings: BTreeMap::new(),
             bytes: 0,
             max_bytes,
-            sweep_threshold: MIN_SWEEP_THRESHOLD,
-            misses_since_sweep: 0,
+            sweep_cursor: 0,
         }
     }
 
     /// Returns the shared copy of `text`, or `None` if adding it would exceed the size limit.
     pub(crate) fn intern(&mut self, text: &str) -> Option<Arc<str>> {
-        if let Some(existing) = self.strings.get(text) {
+        let hash = self.hasher.hash_one(text);
+        if let Some(existing) = self.strings.get(&hash)
+            && **existing == *text
+        {
             return Some(Arc::clone(existing));
         }
-        self.misses_since_sweep += 1;
-        let full = self.bytes.saturating_add(text.len()) > self.max_bytes;
-        // Even a full set is swept only after a number of misses proportional to its size.
-        if (full && self.misses_since_sweep > self.strings.len() / 2)
-            || self.strings.len() >= self.sweep_threshold
-        {
-            self.sweep();
-        }
+        self.sweep();
         if self.bytes.saturating_add(text.len()) > self.max_bytes {
             return None;
         }
         let shared: Arc<str> = Arc::from(text);
         self.bytes += text.len();
-        self.strings.insert(Arc::clone(&shared));
+        // After a hash collision, the older string remains valid, but is no longer shared.
+        if let Some(older) = self.strings.insert(hash, Arc::clone(&shared)) {
+            self.bytes -= older.len();
+        }
         Some(shared)
     }
 
-    /// Removes the strings that only the set references. Doubling the threshold keeps the amortised cost per string
-    /// constant.
+    /// Checks the next [`SWEEP_STEP`] strings, and removes those that only the set references.
     fn sweep(&mut self) {
-        let mut bytes = 0;
-        self.strings.retain(|text| {
-            let used = Arc::strong_count(text) > 1;
-            if used {
-                bytes += text.len();
+        for _ in 0..SWEEP_STEP {
+            let next = self.strings.range(self.sweep_cursor..).next();
+            let Some((&hash, text)) = next.or_else(|| self.strings.first_key_value()) else {
+                return;
+            };
+            self.sweep_cursor = hash.wrapping_add(1);
+            if Arc::strong_count(text) == 1 {
+                self.bytes -= text.len();
+                self.strings.remove(&hash);
             }
-            used
-        });
-        self.bytes = bytes;
-        self.misses_since_sweep = 0;
-        self.sweep_threshold = (self.strings.len() * 2).max(MIN_SWEEP_THRESHOLD);
+        }
     }
 }
 

@@ -109,7 +109,7 @@ impl ObjectRecord {
 }
 
 /// UIDs are normally UUIDs. Any other UID is stored as text.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Uid {
     Uuid(u128),
     Text(Box<str>),

@@ -35,6 +35,13 @@ impl EndpointPoller {
         }
     }
 
+    /// Makes the next reading count from the start of a new process.
+    pub fn forget_process(&mut self) {
+        for history in self.histories.values_mut() {
+            history.is_replaced = true;
+        }
+    }
+
     pub async fn poll(&mut self) -> Round {
         let first_poll = *self.first_poll.get_or_insert_with(Instant::now);
         let replicas = timeout(SCRAPE_TIMEOUT, self.client.instances()).await;
@@ -66,6 +73,8 @@ impl EndpointPoller {
             let mut history = histories.remove(&replica.name).unwrap_or_default();
             let is_leader = scrape.as_ref().ok().and_then(|scrape| scrape.is_leader);
             let age = scrape.as_ref().ok().and_then(Scrape::process_age);
+            let groups = scrape.as_ref().map(|scrape| scrape.groups.clone());
+            let groups = groups.unwrap_or_default();
             let mut events = Vec::new();
             let reading = scrape.and_then(|scrape| history.add(scrape, first_poll, &mut events));
             self.histories.insert(replica.name.clone(), history);
@@ -83,6 +92,7 @@ impl EndpointPoller {
             Instance {
                 is_leader,
                 age,
+                groups,
                 ..instance
             }
         });

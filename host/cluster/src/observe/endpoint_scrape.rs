@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant, UNIX_EPOCH},
 };
 
-use super::{EndpointClient, MetricSelector, Quantity, Replica, Value};
+use super::{EndpointClient, EndpointSpec, GroupLabels, MetricSelector, Quantity, Replica, Value};
 use crate::{
     api::{Idempotent, default_retry, retry_transient},
     server_metrics::{
@@ -25,11 +25,22 @@ const CPU_NANOSECONDS: &str = "process_cpu_time_ns_total";
 const MEMORY: &str = "process_resident_memory_bytes";
 const START_TIME: &str = "process_start_time_seconds";
 const LEADER: [&str; 2] = ["leader_election_master_status", "etcd_server_is_leader"];
+/// The names of [`Quantity::Runtime`].
+const RUNTIME_GAUGES: [&str; 6] = [
+    "go_gc_gogc_percent",
+    "go_gc_gomemlimit_bytes",
+    "go_gc_heap_live_bytes",
+    "go_goroutines",
+    "go_memstats_next_gc_bytes",
+    "process_open_fds",
+];
 /// Identify a counter that has no `# TYPE` line.
 const COUNTER_SUFFIXES: [&str; 4] = ["_total", "_sum", "_count", "_bucket"];
 /// client-go and controller-runtime create the series for a value of these labels only with its first event.
 const OUTCOME_LABELS: [&str; 2] = ["code", "result"];
 pub(super) const MAX_SAMPLES: usize = 50_000;
+/// A period keeps a time series for each sum of a group.
+const MAX_GROUP_SUMS: usize = 5_000;
 const RETRY_DURATION: Duration = Duration::from_secs(1);
 
 /// A quantity and the hash of the labels of a series.
@@ -48,6 +59,7 @@ pub(super) struct Scrape {
     pub(super) timestamps_ms: BTreeMap<SeriesKey, i64>,
     /// The quantities with a sample that is not finite, or is negative although it cannot be.
     pub(super) invalid: BTreeSet<Quantity>,
+    pub(super) groups: BTreeMap<Quantity, GroupLabels>,
     selected_samples: usize,
     has_cpu_seconds: bool,
 }
@@ -63,6 +75,7 @@ impl Scrape {
             series: BTreeMap::new(),
             timestamps_ms: BTreeMap::new(),
             invalid: BTreeSet::new(),
+            groups: BTreeMap::new(),
             selected_samples: 0,
             has_cpu_seconds: false,
         }
@@ -84,15 +97,24 @@ impl Scrape {
             is_empty = false;
             [CPU, CPU_NANOSECONDS, MEMORY, START_TIME].contains(&name)
                 || LEADER.contains(&name)
+                || RUNTIME_GAUGES.contains(&name)
                 || selectors
                     .iter()
                     .any(|metric| name.starts_with(&metric.name))
+                || (client.spec.groups.iter()).any(|group| name.contains(&group.metric))
         };
-        let record = |sample: &Sample<'_>| scrape.record(selectors, sample);
+        let record = |sample: &Sample<'_>| {
+            scrape.record(selectors, sample);
+            scrape.record_groups(&client.spec, sample);
+        };
         let read = read_metrics(response, MAX_COMPONENT_BYTES, wanted, record).await;
         read.map_err(|error| error.to_string())?;
         match scrape.selected_samples {
             _ if is_empty => Err("the response has no metrics; check the path".to_owned()),
+            _ if scrape.groups.len() > MAX_GROUP_SUMS => Err(format!(
+                "`groups` has {} sums, and the limit is {MAX_GROUP_SUMS}; group by fewer labels",
+                scrape.groups.len()
+            )),
             ..=MAX_SAMPLES => Ok(scrape),
             count => Err(format!(
                 "`metrics` selects {count} series, and the limit is {MAX_SAMPLES}; add labels"
@@ -156,6 +178,9 @@ impl Scrape {
                 self.insert(Quantity::Cpu, sample, Value::Increase(value / 1e9));
             }
             MEMORY => _ = self.insert(Quantity::Memory, sample, Value::Gauge(value)),
+            _ if let Some(gauge) = RUNTIME_GAUGES.into_iter().find(|gauge| *gauge == name) => {
+                self.insert(Quantity::Runtime(gauge), sample, Value::Gauge(value));
+            }
             _ if LEADER.contains(&name) && !value.is_nan() => {
                 self.is_leader = self.is_leader.max(Some(value > 0.0))
             }
@@ -184,6 +209,31 @@ impl Scrape {
                 self.record_selected(Quantity::Metric(index), suffix, sample);
             } else if suffix.is_empty() && selector.selects_quantile() {
                 self.record_quantile(Quantity::Metric(index), sample);
+            }
+        }
+    }
+
+    fn record_groups(&mut self, spec: &EndpointSpec, sample: &Sample<'_>) {
+        let mut groups = spec.groups.iter();
+        let Some(name) = groups.find_map(|group| group.unprefixed(sample.name)) else {
+            return;
+        };
+        let unprefixed = Sample {
+            name,
+            labels: sample.labels.clone(),
+            ..*sample
+        };
+        if name != sample.name {
+            self.record(&spec.metrics, &unprefixed);
+        }
+        let value = match is_counter(sample) {
+            true => Value::Increase(sample.value),
+            false => Value::Gauge(sample.value),
+        };
+        for (quantity, labels) in (spec.groups.iter()).filter_map(|group| group.assign(&unprefixed))
+        {
+            if self.insert(quantity, sample, value.clone()).is_some() {
+                self.groups.insert(quantity, labels);
             }
         }
     }

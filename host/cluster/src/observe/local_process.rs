@@ -7,7 +7,7 @@ mod ps;
 
 use std::{
     io,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, Weak},
 };
 
 use parking_lot::Mutex;
@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use self::procfs as system;
 #[cfg(not(target_os = "linux"))]
 use self::ps as system;
+use super::PlannedRestart;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessKind {
@@ -29,8 +30,9 @@ pub enum ProcessKind {
 #[derive(Clone, Debug)]
 pub struct LocalProcess {
     pub kind: ProcessKind,
+    pub restart: Option<PlannedRestart>,
     /// Set when the process has started.
-    id: Arc<OnceLock<u32>>,
+    pub id: Arc<Mutex<Option<u32>>>,
     /// A reading resets the kernel's peak, so it passes that peak on to all readers.
     unread_peaks: Arc<Mutex<Vec<Weak<UnreadPeak>>>>,
 }
@@ -59,10 +61,11 @@ pub(super) struct TreeUsage {
 }
 
 impl LocalProcess {
-    pub fn new(kind: ProcessKind, id: Arc<OnceLock<u32>>) -> Self {
+    pub fn new(kind: ProcessKind, id: Option<u32>) -> Self {
         Self {
             kind,
-            id,
+            restart: None,
+            id: Arc::new(Mutex::new(id)),
             unread_peaks: Arc::default(),
         }
     }
@@ -75,10 +78,8 @@ impl LocalProcess {
 
     /// `known` has the processes of the previous reading, which count even after they leave the process group.
     pub(super) fn read(&self, reader: &UnreadPeak, known: &[u32]) -> io::Result<TreeUsage> {
-        let root = *self
-            .id
-            .get()
-            .ok_or_else(|| io::Error::other("the process has not started"))?;
+        let root =
+            (*self.id.lock()).ok_or_else(|| io::Error::other("the process has not started"))?;
         let mut readers = self.unread_peaks.lock();
         let processes = match self.kind {
             ProcessKind::ControlPlane => Vec::from_iter(system::read_process(root)?),

@@ -37,6 +37,8 @@ pub(super) struct ProcessHistory {
     /// Whether `previous` is a baseline.
     follows_baseline: bool,
     has_several_processes: bool,
+    /// Whether the next scrape is known to reach a new process.
+    pub(super) is_replaced: bool,
 }
 
 impl ProcessHistory {
@@ -61,6 +63,11 @@ impl ProcessHistory {
         // Only a process that started during the observation counts from 0.
         let is_baseline = self.previous.is_none() && started.is_none();
         let mut since = started.unwrap_or(at);
+        if std::mem::take(&mut self.is_replaced)
+            && let Some(previous) = self.previous.take()
+        {
+            (since, self.counters) = (previous.at, BTreeMap::new());
+        }
         if let Some(previous) = &self.previous {
             since = previous.at;
             match compare(previous, &scrape, observed_seconds) {

@@ -29,6 +29,11 @@ impl ProcessPoller {
         }
     }
 
+    /// Makes the next reading count from the start of a new process.
+    pub fn forget_process(&mut self) {
+        self.previous.clear();
+    }
+
     pub fn poll(&mut self) -> Round {
         let known = Vec::from_iter(self.previous.iter().map(|process| process.id));
         let usage = self.process.read(&self.unread_peak, &known);

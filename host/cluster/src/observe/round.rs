@@ -5,6 +5,7 @@ use std::{
     time::Instant,
 };
 
+use super::GroupLabels;
 use crate::server_metrics::Buckets;
 
 /// The instances that exist now, or the reason why they are unknown.
@@ -30,11 +31,15 @@ pub struct Instance {
     pub metrics_api_window: Option<f64>,
     /// The restarts and OOM kills since the previous round.
     pub events: Vec<(Instant, InstanceEvent)>,
+    /// The labels of each [`Quantity::Group`] of the reading.
+    pub groups: BTreeMap<Quantity, GroupLabels>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InstanceEvent {
     Restart,
+    /// The run has restarted the process itself, after a last reading.
+    PlannedRestart,
     OomKill,
 }
 
@@ -71,8 +76,12 @@ pub enum Quantity {
     Cpu,
     /// A gauge, in bytes.
     Memory,
+    /// A gauge of the process or its runtime with this name, which can show a leak.
+    Runtime(&'static str),
     /// An index into [`ComponentSpec::metrics`](super::ComponentSpec::metrics).
     Metric(usize),
+    /// One sum of a [`MetricGroup`](super::MetricGroup), by the hash of its labels.
+    Group(u64),
 }
 
 /// All numbers are finite.
@@ -106,6 +115,7 @@ impl Instance {
             age: None,
             metrics_api_window: None,
             events: Vec::new(),
+            groups: BTreeMap::new(),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use super::{LocalProcess, Quantity};
+use super::{LocalProcess, MetricGroup, Quantity};
 
 /// One source of a component's values. A component with both `pods` and a port has two specs with the same name.
 #[derive(Clone, Debug)]
@@ -40,6 +40,8 @@ pub struct EndpointSpec {
     /// The service account whose short-lived token is sent.
     pub service_account: Option<ObjectName>,
     pub metrics: Vec<MetricSelector>,
+    /// Only a benchmark reads these sums. Their metrics may have a prefix in `metrics` too.
+    pub groups: Vec<MetricGroup>,
     /// Names of Go profiles, such as `cpu` and `heap`.
     pub pprof: Vec<String>,
 }
@@ -193,6 +195,10 @@ impl ComponentSpec {
             Source::Kubelets(_) | Source::Process(_) => &[],
             Source::Endpoint(endpoint) => &endpoint.metrics,
         }
+    }
+
+    pub fn has_groups(&self) -> bool {
+        matches!(&self.source, Source::Endpoint(endpoint) if !endpoint.groups.is_empty())
     }
 
     /// Returns false if the component's value is that of its highest instance, instead of the sum.

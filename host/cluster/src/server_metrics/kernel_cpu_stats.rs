@@ -4,7 +4,7 @@
 //! time in its metrics, and etcd's process by the address in the server's flags. All data comes from `/proc` and
 //! `/sys`; there is no result if these are missing or unreadable.
 
-mod listening_sockets;
+pub(super) mod listening_sockets;
 pub(super) mod own_quota;
 
 use std::{

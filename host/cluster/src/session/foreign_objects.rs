@@ -4,7 +4,7 @@
 //! and another user may create a matching object during the run.
 
 use std::{
-    collections::HashSet,
+    collections::BTreeSet,
     hash::{BuildHasher as _, RandomState},
     sync::{
         Arc,
@@ -35,7 +35,7 @@ const MAX_OWNER_CHAIN: usize = 6;
 pub(super) struct ForeignObjectGuard {
     hasher: RandomState,
     /// Hashes of the objects that the session has created outside the run's namespaces. Changing them needs no extra request.
-    created: Mutex<HashSet<u64>>,
+    created: Mutex<BTreeSet<u64>>,
     /// Finds the objects without a controller that a new workload would adopt.
     orphans: tokio::sync::Mutex<Orphans>,
     has_denied: AtomicBool,

@@ -22,6 +22,8 @@ pub(crate) enum ProxyAction {
     },
     /// Responds with 200 and this body.
     Respond(serde_json::Value),
+    /// Responds to a watch with this event, and ends the watch.
+    WatchEvent(serde_json::Value),
     /// Closes the connection without forwarding the request.
     DropConnection,
     /// Forwards the request, and holds the response until the receiver of the channel releases it.
@@ -91,6 +93,9 @@ async fn serve(
         }
         ProxyAction::Respond(body) => {
             return respond(&mut client, "200 OK", &body.to_string()).await;
+        }
+        ProxyAction::WatchEvent(event) => {
+            return respond(&mut client, "200 OK", &format!("{event}\n")).await;
         }
         ProxyAction::DropConnection => return Ok(()),
         ProxyAction::Forward => None,

@@ -18,6 +18,7 @@ mod cleanup_order;
 mod cleanup_terminating_namespaces;
 mod dataset;
 mod fault_proxy;
+mod garbage_collector;
 mod harness;
 mod namespace_ownership;
 mod nodepool;

@@ -2,15 +2,16 @@
 
 pub mod port_references;
 mod program;
+mod state;
 mod written_entry;
 
 use std::time::Duration;
 
-use kperf_formats::json_pointer;
+use object_state::State;
 use serde_json::{Value, json};
 
 pub use self::program::{PprofSpec, ProgramReadiness, ProgramSpec};
-use self::written_entry::WrittenEntry;
+use self::{state::STATE_KEYS, written_entry::WrittenEntry};
 use super::observe::PROFILES;
 use crate::{
     document::{FieldReader, get_non_null, source_map},
@@ -33,8 +34,9 @@ pub const SETUP_KEYS: &[Key] = keys! {
     "rate": Rate, default("0");
     /// Creates the manifests as written, without substituting variables. Use it for the install manifests of other projects.
     "literal": Boolean, default("false");
-    /// Waits until the entry's objects or its program are ready. `true` uses the usual status of each kind.
-    "ready": AnyOf(&[Boolean, Mapping(READY_KEYS), Mapping(program::READY_KEYS)]);
+    /// Waits until the entry's objects or its program are ready. `true` uses the usual status of each kind. All states
+    /// of a list must hold.
+    "ready": AnyOf(&[Boolean, Mapping(STATE_KEYS), Mapping(program::READY_KEYS), NonEmptyList(&Mapping(STATE_KEYS))]);
     /// How long to wait for `ready`.
     "timeout": Duration, default("2m");
     /// Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.
@@ -53,24 +55,19 @@ pub const SETUP_KEYS: &[Key] = keys! {
     "webhooks": AnyOf(&[Integer, String]);
     /// With `start`: the service account as which the program runs, given as `NAMESPACE/NAME`.
     "serviceAccount": String;
+    /// With `start`: the time in the measured period at which the program is killed and started again.
+    "restartAt": Duration;
 };
 const OBJECT_KEYS: [&str; 4] = ["count", "payload", "rate", "literal"];
-const PROGRAM_KEYS: [&str; 6] = [
+const PROGRAM_KEYS: [&str; 7] = [
     "name",
     "env",
     "metrics",
     "pprof",
     "webhooks",
     "serviceAccount",
+    "restartAt",
 ];
-const READY_KEYS: &[Key] = keys! {
-    /// The type of a status condition, such as `Ready`.
-    "condition": String, one_of();
-    /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
-    "field": String, one_of();
-    /// The value of `field`, or the status of `condition`. Without it, the field must exist, and the condition must be `True`.
-    "equals": Any;
-};
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(120);
 /// The request size limit of API servers.
 const MAX_PAYLOAD_BYTES: i64 = 3 << 20;
@@ -101,11 +98,7 @@ pub struct SetupObjects {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Readiness {
     ByKind,
-    Condition(String),
-    Field {
-        pointer: String,
-        equals: Option<Value>,
-    },
+    State(State),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -142,8 +135,7 @@ impl SetupEntry {
             entry["timeout"] = timeout.as_secs_f64().into();
             entry["ready"] = match readiness {
                 Readiness::ByKind => true.into(),
-                Readiness::Condition(name) => json!({"condition": name}),
-                Readiness::Field { pointer, equals } => json!({"field": pointer, "equals": equals}),
+                Readiness::State(state) => state.to_json(),
             };
         }
         entry
@@ -183,6 +175,11 @@ impl FieldReader<'_> {
         if program.name == *name {
             let message = format!("another program is named `{name}`; set a different `name`");
             self.add_problem(path, message);
+        }
+        if program.restart_at.is_some() && earlier.restart_at.is_some() {
+            let message =
+                format!("`{name}` is already restarted; only one program can have this key");
+            self.add_problem(&source_map::key_path(path, "restartAt"), message);
         }
         if program.webhooks.is_some() && earlier.webhooks.is_some() {
             let message = format!(
@@ -252,9 +249,9 @@ impl FieldReader<'_> {
     fn setup_ready(&mut self, path: &str, map: &Mapping) -> Option<(Readiness, Duration)> {
         let timeout = self.duration(path, map, "timeout");
         let readiness = match get_non_null(map, "ready") {
-            Some(Yaml::Mapping(ready)) => {
-                self.readiness(&source_map::key_path(path, "ready"), ready)
-            }
+            Some(ready @ (Yaml::Mapping(_) | Yaml::Sequence(_))) => self
+                .state(&source_map::key_path(path, "ready"), ready)
+                .map(Readiness::State),
             None if timeout.is_some() => {
                 self.add_problem(&source_map::key_path(path, "timeout"), "requires `ready`");
                 None
@@ -273,34 +270,6 @@ impl FieldReader<'_> {
             }
         };
         Some((readiness?, timeout.unwrap_or(DEFAULT_TIMEOUT)))
-    }
-
-    fn readiness(&mut self, path: &str, map: &Mapping) -> Option<Readiness> {
-        self.check_keys(path, map, READY_KEYS);
-        let equals = get_non_null(map, "equals").and_then(|value| self.json(path, value));
-        let readiness = match ["condition", "field"].map(|key| self.string(path, map, key)) {
-            [Some(name), None] if equals.is_none() => Ok(Readiness::Condition(name)),
-            [Some(name), None] => {
-                let status = equals.as_ref().and_then(kperf_variables::condition_status);
-                let readiness = status.map(|status| Readiness::Field {
-                    pointer: format!("/status/conditions/[type={name}]/status"),
-                    equals: Some(status.into()),
-                });
-                readiness.ok_or_else(|| {
-                    "the `equals` of a condition is True, False or Unknown".to_owned()
-                })
-            }
-            [None, Some(pointer)] => {
-                json_pointer::parse(&pointer).map(|_| Readiness::Field { pointer, equals })
-            }
-            _ => Err(
-                "expected true, {condition: Ready} or {field: /status/phase, equals: Running}"
-                    .to_owned(),
-            ),
-        };
-        readiness
-            .map_err(|message| self.add_problem(path, message))
-            .ok()
     }
 
     fn setup_wait(&mut self, path: &str, map: &Mapping) -> Option<SetupEntry> {

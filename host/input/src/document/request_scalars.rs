@@ -1,5 +1,5 @@
 //! Keeps the text of unquoted scalars such as `1.30` in the `query`, `headers`, `variables` and `check` of a request,
-//! and in the value that `ready` or `updated` awaits.
+//! and in the `equals` of a state.
 
 use kperf_variables::{is_typed_parameter, null_with_text, with_text, written_text};
 use yaml::{Content, Entry, Node, ScalarValue};
@@ -15,7 +15,7 @@ pub(super) fn keep_text(node: &mut Node) {
             for Entry { key, value, .. } in entries {
                 match key.as_str() {
                     "requests" => keep_text_in_request(value),
-                    "ready" | "updated" => keep_text_of_awaited_value(value),
+                    "ready" | "updated" | "failed" | "milestones" => keep_text_in_state(value),
                     "manifest" | "update" => {}
                     _ => keep_text(value),
                 }
@@ -57,11 +57,19 @@ pub(super) fn keep_text_in_request(node: &mut Node) {
     }
 }
 
-fn keep_text_of_awaited_value(goal: &mut Node) {
-    if let Content::Map(entries) = &mut goal.content
-        && let Some(equals) = entries.iter_mut().find(|entry| entry.key == "equals")
-    {
-        keep_scalar(&mut equals.value, Keep::Text);
+fn keep_text_in_state(state: &mut Node) {
+    match &mut state.content {
+        Content::Scalar(_) => {}
+        Content::List(states) => states.iter_mut().for_each(keep_text_in_state),
+        Content::Map(entries) => {
+            for Entry { key, value, .. } in entries {
+                match key.as_str() {
+                    "equals" => keep_scalar(value, Keep::Text),
+                    "allOf" | "anyOf" => keep_text_in_state(value),
+                    _ => {}
+                }
+            }
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use kperf_cluster::api::chunked_payload::sha256;
 use kperf_engine::request::redaction::names_credential;
+use kperf_formats::{go_duration, quantity};
 use kperf_results::compare::VARIABLE_PREFIX;
 use kperf_variables::{into_parsed, used_in};
 use serde_json::{Map, Value};
@@ -189,6 +190,12 @@ pub fn is_plain(text: &str) -> bool {
     let is_word =
         |word: &str| word.len() <= MAX_WORD_BYTES && word.chars().all(char::is_alphanumeric);
     text.len() <= MAX_TEXT_BYTES && text.split([' ', '-', '_', '.', '/', ':', '%']).all(is_word)
+}
+
+/// Returns true for a duration or a Kubernetes quantity with a unit, such as `150ms` or `64Mi`.
+pub fn is_number_with_unit(text: &str) -> bool {
+    text.ends_with(char::is_alphabetic)
+        && (go_duration::parse(text).is_ok() || quantity::parse_milli(&text.into()).is_some())
 }
 
 fn is_amount(text: &str) -> bool {

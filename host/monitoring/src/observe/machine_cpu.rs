@@ -6,7 +6,7 @@ use std::{
     fs,
     ops::{Range, RangeInclusive},
     sync::{Arc, Weak},
-    time::{Duration, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 
 use kperf_cluster::server_metrics::ThrottlingMonitor;
@@ -43,10 +43,21 @@ impl MachineCpu {
         }
     }
 
-    fn finding(&self, start: SystemTime, end: SystemTime) -> Option<Finding> {
+    /// Returns the share of a past period in which the CPU was saturated.
+    pub(super) fn saturation(&self, start: Instant, end: Instant) -> f64 {
+        let [from, until] = [start, end].map(|instant| SystemTime::now() - instant.elapsed());
+        let saturated = self.saturated_time(from, until);
+        saturated.div_duration_f64((end - start).max(INTERVAL))
+    }
+
+    fn saturated_time(&self, start: SystemTime, end: SystemTime) -> Duration {
         let overlap =
             |span: &Range<SystemTime>| span.end.min(end).duration_since(span.start.max(start)).ok();
-        let saturated: Duration = self.saturated.lock().iter().filter_map(overlap).sum();
+        self.saturated.lock().iter().filter_map(overlap).sum()
+    }
+
+    fn finding(&self, start: SystemTime, end: SystemTime) -> Option<Finding> {
+        let saturated = self.saturated_time(start, end);
         let ratio = saturated.div_duration_f64(end.duration_since(start).ok()?);
         // The first interval may have been saturated by the set-up.
         (saturated > INTERVAL && ratio >= MIN_SATURATED_RATIO).then(|| {

@@ -12,12 +12,15 @@ use std::{
 use anyhow::Context as _;
 use kperf_cluster::{
     api::Cluster,
-    observe::{ComponentSpec, EndpointPoller, KubeletPoller, ProcessPoller, Round, Source},
+    observe::{
+        ComponentSpec, EndpointPoller, EndpointSpec, KubeletPoller, ProcessPoller, Round, Source,
+    },
 };
 use kperf_engine::{StopSignal, config::Target};
 use kperf_process::{blocking_runtime::BlockingRuntime, shutdown::Shutdown};
 use kperf_report::{Finding, Metric};
 use parking_lot::Mutex;
+use run_result::observer_measures::SATURATION_MEASURE;
 use tokio::{
     runtime::Handle,
     sync::{Notify, oneshot, watch},
@@ -25,7 +28,15 @@ use tokio::{
     time::timeout,
 };
 
-use super::{Observed, Work, gaps::LATE_BASELINE, pprof, recorder::Recorder};
+use super::{
+    MachineCpu, Observed, Work,
+    costs::{CostPoller, CostRound, CostSources},
+    gaps::LATE_BASELINE,
+    pprof,
+    recorder::Recorder,
+    restart_follower::{RestartFollower, planned_restart},
+    scrapes::{Calibration, ScrapePause, ScrapeRegistry, Scrapes},
+};
 
 /// A period starts without the baseline of a component that takes longer.
 const BASELINE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,6 +53,9 @@ pub struct Observer {
     components: Vec<Arc<Component>>,
     /// Includes the endpoints that serve only profiles.
     specs: Vec<Arc<ComponentSpec>>,
+    /// Set if a component has groups. Their reader must know whether this machine has delayed the component.
+    machine: Option<Arc<MachineCpu>>,
+    scrapes: ScrapeRegistry,
     /// Notifies after each round of any component.
     rounds: watch::Sender<()>,
     runtime: Handle,
@@ -54,6 +68,8 @@ struct Component {
     spec: Arc<ComponentSpec>,
     recorders: Mutex<Vec<Weak<Mutex<Recorder>>>>,
     poll_now: Notify,
+    /// The scrapes of the endpoint that has the name of this source.
+    scrapes: Option<Arc<Scrapes>>,
 }
 
 /// Records all components until it is stopped, or its last clone is dropped.
@@ -68,6 +84,15 @@ impl Observer {
         target: &Target,
         specs: &[ComponentSpec],
         shutdown: &Shutdown,
+    ) -> anyhow::Result<Self> {
+        Self::start_with_costs(target, specs, shutdown, &CostSources::default())
+    }
+
+    pub fn start_with_costs(
+        target: &Target,
+        specs: &[ComponentSpec],
+        shutdown: &Shutdown,
+        costs: &CostSources,
     ) -> anyhow::Result<Self> {
         let (thread, is_dropped) = oneshot::channel();
         let (started, has_started) = std::sync::mpsc::channel();
@@ -93,19 +118,38 @@ impl Observer {
                 spec: Arc::clone(spec),
                 recorders: Mutex::default(),
                 poll_now: Notify::new(),
+                scrapes: scraped_endpoint(&specs, &spec.name)
+                    .map(|endpoint| costs.scrapes.get(&endpoint.address)),
             });
             // With a connection of its own, an aggregated API is always scraped through the same API server.
             let poller = match spec.is_aggregated_api() {
                 true => Poller::new(&Cluster::new(target)?, spec),
                 false => Poller::new(&cluster, spec),
             };
-            runtime.spawn(Arc::clone(&component).run(poller, rounds.clone()));
+            let cost_poller = match spec.has_usage() {
+                true => CostPoller::new(costs, component.scrapes.as_ref()),
+                false => CostPoller::default(),
+            };
+            let woken = Arc::clone(&component);
+            let follower =
+                planned_restart(spec, specs.iter().map(Arc::as_ref)).and_then(|restart| {
+                    RestartFollower::new(restart, move || woken.poll_now.notify_one())
+                });
+            runtime.spawn(Arc::clone(&component).run(
+                poller,
+                cost_poller,
+                follower,
+                rounds.clone(),
+            ));
             components.push(component);
         }
+        let has_groups = specs.iter().any(|spec| spec.has_groups());
         Ok(Self {
+            machine: has_groups.then(|| Arc::new(MachineCpu::start(&runtime))),
             cluster,
             components,
             specs,
+            scrapes: costs.scrapes.clone(),
             rounds,
             runtime: runtime.clone(),
             shutdown: shutdown.clone(),
@@ -118,6 +162,40 @@ impl Observer {
         &self.runtime
     }
 
+    /// Lets another observer of the same endpoints count and pause the scrapes of this one.
+    pub fn scrapes(&self) -> &ScrapeRegistry {
+        &self.scrapes
+    }
+
+    /// Pauses the periodic scrapes of these components by all observers.
+    #[must_use]
+    pub fn pause_scrapes(&self) -> Vec<ScrapePause> {
+        let scrapes = self
+            .components
+            .iter()
+            .flat_map(|component| &component.scrapes);
+        scrapes.map(|scrapes| scrapes.pause()).collect()
+    }
+
+    /// Returns the CPU time that a scrape costs a component.
+    async fn scrape_cost(&self, component: &Component) -> Option<f64> {
+        let cost = &component.scrapes.as_ref()?.cpu_seconds;
+        if let Some(seconds) = cost.get() {
+            return Some(*seconds);
+        }
+        let endpoint = scraped_endpoint(&self.specs, &component.spec.name)?.clone();
+        let (cluster, spec) = (self.cluster.clone(), Arc::clone(&component.spec));
+        let task = self.runtime.spawn(async move {
+            let calibration = Calibration {
+                endpoint: EndpointPoller::new(&cluster, &endpoint),
+                process: spec.process().map(ProcessPoller::new),
+            };
+            calibration.measure().await
+        });
+        let seconds = task.await.ok()??;
+        Some(*cost.get_or_init(|| seconds))
+    }
+
     /// Saves the Go profiles of the components until `end`.
     pub(super) fn profile(&self, directory: &Path, end: &StopSignal) -> JoinSet<Vec<Finding>> {
         let _guard = self.runtime.enter();
@@ -125,9 +203,11 @@ impl Observer {
             .iter()
             .map(Arc::clone)
             .map(|spec| {
+                let restart = planned_restart(&spec, self.specs.iter().map(Arc::as_ref));
                 pprof::record(
                     self.cluster.clone(),
                     spec,
+                    restart,
                     directory.into(),
                     end.clone(),
                     self.shutdown.clone(),
@@ -139,6 +219,14 @@ impl Observer {
     /// Starts a period, and waits for its baseline. The work must follow at once.
     pub async fn open(&self) -> Period {
         let period = self.start_period(Instant::now());
+        period.wait_for_baseline().await;
+        // A local process is read again, so that the period lacks the CPU time of the first scrape.
+        for (component, recorder) in self.components.iter().zip(&*period.recorders) {
+            if component.spec.process().is_some() && component.scrapes.is_some() {
+                *recorder.lock() = Recorder::new(Arc::clone(&component.spec), Instant::now());
+                component.poll_now.notify_one();
+            }
+        }
         period.wait_for_baseline().await;
         // The baselines of the fast components have aged while the slow components responded, so they may need a renewal.
         for _ in 0..MAX_BASELINE_RENEWALS {
@@ -240,6 +328,22 @@ impl Period {
 
     /// Waits for the values at the end of a stopped period.
     pub async fn results(&self, work: Work) -> Observed {
+        self.wait_for_end().await;
+        self.results_so_far(work)
+    }
+
+    /// Waits for the end of a stopped period, and then measures the CPU time of a scrape. The costs exclude that time.
+    pub async fn deduct_scrapes(&self) {
+        self.wait_for_end().await;
+        for (component, recorder) in self.observer.components.iter().zip(&*self.recorders) {
+            if component.spec.has_usage() && !recorder.lock().gaps.is_at_boundary {
+                let seconds = self.observer.scrape_cost(component).await;
+                recorder.lock().costs.seconds_per_scrape = seconds;
+            }
+        }
+    }
+
+    async fn wait_for_end(&self) {
         let delays = self
             .recorders
             .iter()
@@ -247,7 +351,6 @@ impl Period {
         let limit = END_TIMEOUT + delays.max().unwrap_or_default();
         self.wait_until(Recorder::is_finished, limit, MISSING_END)
             .await;
-        self.results_so_far(work)
     }
 
     /// Does not poll.
@@ -262,6 +365,16 @@ impl Period {
                     .lacks_static_pod()
                     .then(|| recorder.spec.name.clone()),
             );
+        }
+        if let Some((machine, recorder)) =
+            self.observer.machine.as_ref().zip(self.recorders.first())
+        {
+            let recorder = recorder.lock();
+            let ratio =
+                machine.saturation(recorder.start, recorder.end.unwrap_or_else(Instant::now));
+            observed
+                .metrics
+                .push(Metric::new(SATURATION_MEASURE, ratio, "ratio"));
         }
         observed
             .findings
@@ -292,24 +405,53 @@ impl Period {
 }
 
 impl Component {
-    async fn run(self: Arc<Self>, mut poller: Poller, rounds: watch::Sender<()>) {
-        let mut started = Instant::now();
+    async fn run(
+        self: Arc<Self>,
+        mut poller: Poller,
+        mut costs: CostPoller,
+        mut follower: Option<RestartFollower>,
+        rounds: watch::Sender<()>,
+    ) {
+        let (mut started, mut paused) = (Instant::now(), Duration::ZERO);
+        let is_endpoint = matches!(self.spec.source, Source::Endpoint(_));
+        let own_scrapes = self.scrapes.as_deref().filter(|_| is_endpoint);
         loop {
             let delay = self
                 .interval()
                 .unwrap_or(Duration::MAX)
                 .saturating_sub(started.elapsed());
             // Sleep until the next round is due, or until a period requests one.
-            timeout(delay, self.poll_now.notified()).await.ok();
-            if self.interval().is_none() {
+            let is_notified = timeout(delay, self.poll_now.notified()).await.is_ok();
+            let restart = follower.take_if(|follower| follower.is_due());
+            let is_requested = is_notified || restart.is_some();
+            if self.interval().is_none() && restart.is_none() {
+                continue;
+            }
+            if !is_requested && own_scrapes.is_some_and(Scrapes::is_paused) {
+                paused += std::mem::replace(&mut started, Instant::now()).elapsed();
                 continue;
             }
             started = Instant::now();
+            let cost_round = costs.poll(std::mem::take(&mut paused));
             let round = poller.poll().await;
-            for recorder in self.recorders.lock().iter().filter_map(Weak::upgrade) {
-                recorder.lock().add(&round, started..Instant::now());
+            if let Some(scrapes) = own_scrapes {
+                scrapes.increment();
             }
+            self.record(&round, &cost_round, started);
             rounds.send_replace(());
+            if let Some(restart) = restart
+                && let Some((first, at)) = restart.follow(&mut poller, &round).await
+            {
+                self.record(&first, &costs.poll(Duration::ZERO), at);
+                rounds.send_replace(());
+            }
+        }
+    }
+
+    fn record(&self, round: &Round, costs: &CostRound, started: Instant) {
+        for recorder in self.recorders.lock().iter().filter_map(Weak::upgrade) {
+            recorder.lock().add_costs(costs);
+            recorder.lock().add(round, started..Instant::now());
         }
     }
 
@@ -329,7 +471,17 @@ impl Component {
     }
 }
 
-enum Poller {
+fn scraped_endpoint<'a>(specs: &'a [Arc<ComponentSpec>], name: &str) -> Option<&'a EndpointSpec> {
+    let mut polled = specs
+        .iter()
+        .filter(|spec| spec.name == name && spec.is_polled());
+    polled.find_map(|spec| match &spec.source {
+        Source::Endpoint(endpoint) => Some(&**endpoint),
+        Source::Kubelets(_) | Source::Process(_) => None,
+    })
+}
+
+pub(super) enum Poller {
     Kubelets(Box<KubeletPoller>),
     Endpoint(Box<EndpointPoller>),
     Process(ProcessPoller),
@@ -346,7 +498,16 @@ impl Poller {
         }
     }
 
-    async fn poll(&mut self) -> Round {
+    /// Only a local process has a planned restart.
+    pub(super) fn forget_process(&mut self) {
+        match self {
+            Self::Kubelets(_) => {}
+            Self::Endpoint(poller) => poller.forget_process(),
+            Self::Process(poller) => poller.forget_process(),
+        }
+    }
+
+    pub(super) async fn poll(&mut self) -> Round {
         match self {
             Self::Kubelets(poller) => poller.poll().await,
             Self::Endpoint(poller) => poller.poll().await,

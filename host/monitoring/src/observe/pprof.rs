@@ -14,7 +14,9 @@ use anyhow::{Context as _, anyhow, ensure};
 use http_body_util::{BodyExt as _, Limited};
 use kperf_cluster::{
     api::Cluster,
-    observe::{ComponentSpec, EndpointClient, EndpointSpec, Replica, Source},
+    observe::{
+        ComponentSpec, EndpointClient, EndpointSpec, PlannedRestart, Replica, RestartStage, Source,
+    },
 };
 use kperf_engine::StopSignal;
 use kperf_process::{atomic_file, shutdown::Shutdown};
@@ -41,6 +43,7 @@ struct Profiler {
     client: EndpointClient,
     /// For the port [`PORT_NAME`].
     plain_client: EndpointClient,
+    restart: Option<PlannedRestart>,
     directory: PathBuf,
     end: StopSignal,
     /// For each saved profile, the name of one replica, for the command that a finding suggests.
@@ -52,6 +55,7 @@ struct Profiler {
 pub(super) async fn record(
     cluster: Cluster,
     spec: Arc<ComponentSpec>,
+    restart: Option<PlannedRestart>,
     directory: PathBuf,
     end: StopSignal,
     shutdown: Shutdown,
@@ -68,6 +72,7 @@ pub(super) async fn record(
     let profiler = Arc::new(Profiler {
         client: EndpointClient::new(&cluster, endpoint),
         plain_client: EndpointClient::new(&cluster, &plain_endpoint),
+        restart,
         directory: directory.join(&spec.name),
         saved: Mutex::default(),
         first_error: Mutex::default(),
@@ -146,6 +151,8 @@ impl Profiler {
                 "only the first {MAX_REPLICAS} replicas are profiled"
             ));
         }
+        let stage = || self.restart.as_ref().map(PlannedRestart::stage);
+        let precedes_restart_end = stage() < Some(RestartStage::Over);
         let mut downloads = JoinSet::new();
         for replica in replicas.into_iter().take(MAX_REPLICAS) {
             let name = replica
@@ -167,6 +174,8 @@ impl Profiler {
                     self.saved.lock().insert(profile.to_owned(), name);
                     files.push((path, bytes));
                 }
+                // A planned restart has interrupted the download.
+                Err(_) if precedes_restart_end && stage() > Some(RestartStage::Announced) => {}
                 Err(error) => self.add_error(format!("{profile} of {name}: {error:#}")),
             }
         }

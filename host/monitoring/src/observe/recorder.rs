@@ -14,14 +14,16 @@ use std::{
 };
 
 use kperf_cluster::observe::{
-    ComponentSpec, Instance, InstanceEvent, Quantity, Reading, Round, Source, Value,
+    ComponentSpec, GroupLabels, Instance, InstanceEvent, Quantity, Reading, Round, Source, Value,
 };
 
 pub(super) use self::totals::Total;
 use super::{
     accumulator::{Counter, Increase},
+    costs::CostRecord,
     gaps::{Gaps, LATE_BASELINE, MAX_SKEW_SECONDS},
     instance_record::InstanceRecord,
+    restart_follower::follows_planned_restart,
 };
 
 /// The first sample is early, so that a short period has a sample too.
@@ -50,7 +52,7 @@ pub(super) struct Recorder {
     pub(super) start: Instant,
     pub(super) end: Option<Instant>,
     /// True once the first round after the end has been added.
-    has_round_after_end: bool,
+    pub(super) has_round_after_end: bool,
     /// True once every instance has its values at the end. With kubelets, that can take further rounds.
     is_finished: bool,
     rounds: u64,
@@ -62,11 +64,13 @@ pub(super) struct Recorder {
     pub(super) instances: BTreeMap<String, InstanceRecord>,
     pub(super) max_instances: usize,
     pub(super) totals: BTreeMap<Quantity, Total>,
+    pub(super) groups: BTreeMap<Quantity, GroupLabels>,
     /// The longest time between two consecutive readings of an instance.
     pub(super) resolution: Option<f64>,
     /// If the values come from `metrics.k8s.io`: the longest time over which that API has averaged the CPU usage.
     pub(super) metrics_api_window: Option<f64>,
     pub(super) gaps: Gaps,
+    pub(super) costs: CostRecord,
     /// False if the source has reported the peak memory between every two readings.
     pub(super) has_sampled_peak: bool,
     /// True if a replica that is not observed was the leader at some time.
@@ -91,9 +95,11 @@ impl Recorder {
             instances: BTreeMap::new(),
             max_instances: 0,
             totals: BTreeMap::new(),
+            groups: BTreeMap::new(),
             resolution: None,
             metrics_api_window: None,
             gaps: Gaps::default(),
+            costs: CostRecord::default(),
             has_sampled_peak: false,
             missed_leader: false,
             restarts: 0,
@@ -187,7 +193,9 @@ impl Recorder {
             return;
         }
         let length = self.offset(polled.end) - self.elapsed;
+        let follows_restart = follows_planned_restart(round);
         let is_overdue = self.has_baseline()
+            && !follows_restart
             && self.elapsed + length - self.gaps.last_success > self.max_sample_distance();
         let follows_failure = self.gaps.last_success < self.elapsed;
         let is_after_end = self.end.is_some_and(|end| polled.start >= end);
@@ -197,7 +205,10 @@ impl Recorder {
         // The timestamps of the kubelets do not depend on when they are polled.
         let delay_reason = (is_overdue && !follows_failure && !self.reads_kubelets())
             .then(|| format!("a scrape ended {length:.0} s after the previous one"));
-        if (failure.is_some() && self.have_values_expired()) || delay_reason.is_some() {
+        if (failure.is_some() && self.have_values_expired())
+            || delay_reason.is_some()
+            || follows_restart
+        {
             self.instances
                 .values_mut()
                 .for_each(InstanceRecord::interrupt);
@@ -271,7 +282,7 @@ impl Recorder {
         if self.reads_kubelets() {
             interval = interval.max(KUBELET_REFRESH);
         }
-        interval.as_secs_f64() + MAX_DELAY_SECONDS
+        (interval + self.costs.paused).as_secs_f64() + MAX_DELAY_SECONDS
     }
 
     /// The latest values of the kubelets outlast a brief failure.
@@ -316,6 +327,7 @@ impl Recorder {
                 .chain(self.metrics_api_window)
                 .reduce(f64::max);
         }
+        self.groups.extend(instance.groups.clone());
         record.memory_limit = instance.memory_limit;
         record.last_round = self.rounds;
         record.was_leader = record.was_leader.max(instance.is_leader);
@@ -356,6 +368,7 @@ impl Recorder {
         match event {
             InstanceEvent::Restart => self.restarts += 1,
             InstanceEvent::OomKill => self.oom_kills += 1,
+            InstanceEvent::PlannedRestart => {}
         }
         if self.events.len() < MAX_EVENTS {
             self.events

@@ -16,12 +16,14 @@ use kperf_results::{
 use run_result::{
     Bucket,
     names::metric,
+    observer_measures::GROUP_MEASURE,
     time_series::{Event, EventKind, Timeline},
 };
 
 use super::{
     accumulator::Samples,
     gaps::Bounds,
+    growth::ResourceHistory,
     instance_record,
     recorder::{Recorder, Total},
 };
@@ -64,10 +66,36 @@ pub struct Observed {
     pub metrics: Vec<Metric>,
     pub findings: Vec<Finding>,
     pub timeline: Timeline,
+    pub(super) resources: Vec<ResourceHistory>,
 }
 
 impl Observed {
+    /// A benchmark that observes a process under a second name has deducted the warm-up and the scrapes, so its CPU costs
+    /// replace those of the run. The usage keeps the run's period, like its charts.
+    fn adopt_costs_of_aliases(&mut self, report: &Report) {
+        for (alias, process) in local_processes::aliases(report) {
+            for name in [
+                metric::COMPONENT_CPU_PER_OBJECT,
+                metric::COMPONENT_CPU_PER_REQUEST,
+            ] {
+                let is_cost_of = |row: &Metric, component: &str| {
+                    row.name == name
+                        && row.label("component") == Some(component)
+                        && row.label("part").is_none()
+                };
+                let adopted = report.metrics.iter().find(|row| is_cost_of(row, alias));
+                let own = self.metrics.iter_mut().find(|row| is_cost_of(row, process));
+                if let (Some(own), Some(adopted)) = (own, adopted) {
+                    own.clone_from(adopted);
+                    own.labels
+                        .insert("component".to_owned(), process.to_owned());
+                }
+            }
+        }
+    }
+
     pub fn add_to(mut self, report: &mut Report) {
+        self.adopt_costs_of_aliases(report);
         if let Some(name) = local_processes::observed_by_benchmark(report) {
             // Only a metric that the user has named can be new.
             let is_new = |row: &str, labels: &Labels| {
@@ -83,6 +111,11 @@ impl Observed {
                 .series
                 .retain(|series| is_new(&series.name, &series.labels));
         }
+        (self.resources)
+            .retain(|source| local_processes::needs_own_growth(report, &source.component));
+        let (metrics, findings) = self.take_growth(&Timeline::from_report(report));
+        self.metrics.extend(metrics);
+        self.findings.extend(findings);
         report.metrics.extend(self.metrics);
         report.findings.extend(self.findings);
         self.timeline.add_to(report);
@@ -110,10 +143,16 @@ type Statistic = (
 impl Recorder {
     pub(super) fn add_results(&self, work: Work, observed: &mut Observed) {
         observed.metrics.extend(self.metrics(work));
+        observed.metrics.extend(self.group_metrics());
+        observed.metrics.extend(self.cost_metrics());
         observed.findings.extend(self.findings(work));
         // The start of the period as a Unix timestamp in seconds.
         let origin = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64()
             - self.start.elapsed().as_secs_f64();
+        // The storage and the caches of a control plane grow with every write.
+        if !self.spec.is_control_plane {
+            observed.resources.push(self.resource_history(origin));
+        }
         for row in self.rows() {
             let repeats_total = self.instances.len() == 1
                 && row.name != metric::COMPONENT_METRIC.as_str()
@@ -137,7 +176,7 @@ impl Recorder {
             .extend(events.map(|(at, event, instance)| Event {
                 at: origin + at,
                 kind: match event {
-                    InstanceEvent::Restart => EventKind::Restart,
+                    InstanceEvent::Restart | InstanceEvent::PlannedRestart => EventKind::Restart,
                     InstanceEvent::OomKill => EventKind::OomKill,
                 },
                 component: self.spec.name.clone(),
@@ -172,6 +211,18 @@ impl Recorder {
         metrics
     }
 
+    /// Returns the increase of each counter, and the peak of each gauge.
+    fn group_metrics(&self) -> impl Iterator<Item = Metric> {
+        self.groups.iter().filter_map(|(&quantity, labels)| {
+            let bounds = self.bounds(quantity);
+            let (value, bound) = match self.increase(quantity) {
+                Some(increase) => (Some(increase.value), bounds.count),
+                None => (self.totals.get(&quantity)?.samples.peak, bounds.peak),
+            };
+            new_metric(GROUP_MEASURE, value, "", labels.clone(), bound)
+        })
+    }
+
     fn usage_metrics(&self, work: Work) -> impl Iterator<Item = Metric> {
         let cpu = self.increase(Quantity::Cpu).map(|increase| increase.value);
         // A count of 0 gives a value that is not finite, which `new_metric` omits.
@@ -189,7 +240,8 @@ impl Recorder {
         let growth_bound = self.bounds(Quantity::Memory).growth;
         let events_bound =
             (self.gaps.is_at_boundary || self.may_hide_restart()).then_some(AT_LEAST);
-        let (per_request, per_object) = (per(cpu, work.requests), per(cpu, work.objects));
+        let own_cpu = cpu.map(|cpu| cpu - self.scrape_cpu_seconds().unwrap_or(0.0));
+        let (per_request, per_object) = (per(own_cpu, work.requests), per(own_cpu, work.objects));
         let (cores, bytes) = (limit(Quantity::Cpu), limit(Quantity::Memory));
         let growth = per(self.memory_growth(), work.objects);
         [
@@ -254,6 +306,8 @@ impl Recorder {
                     );
                     continue;
                 }
+                Quantity::Runtime(_) => continue,
+                Quantity::Group(_) => continue,
                 _ if !self.spec.has_usage() => continue,
                 Quantity::Cpu => (
                     metric::COMPONENT_CPU,

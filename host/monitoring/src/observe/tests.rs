@@ -62,6 +62,7 @@ impl Pods {
             service_account: None,
             metrics: metrics.iter().map(selector).collect(),
             pprof: Vec::new(),
+            groups: Vec::new(),
         }));
         for (at, round) in (START..).zip(rounds) {
             // A successful scrape covers `seconds`, in which the replica used one core.

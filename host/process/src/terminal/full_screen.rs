@@ -18,7 +18,7 @@ use ratatui::{
     prelude::CrosstermBackend,
 };
 
-use super::state::TERMINAL;
+use super::{state::TERMINAL, wrap_for_stderr};
 
 /// A panicking thread may hold the lock while the panic hook waits for it.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
@@ -91,7 +91,8 @@ pub fn leave() {
     };
     execute!(io::stderr(), terminal::LeaveAlternateScreen, cursor::Show).ok();
     termios::tcsetattr(io::stderr(), SetArg::TCSANOW, &state.settings).ok();
-    io::stderr().write_all(state.messages.as_bytes()).ok();
+    let messages = wrap_for_stderr(&state.messages);
+    io::stderr().write_all(messages.as_bytes()).ok();
 }
 
 /// Buffers lines until full-screen mode ends. Returns false outside of that mode, where the caller must print them.

@@ -100,7 +100,7 @@ fn spin(text: impl Fn() -> String, ended: &Receiver<()>) {
     let spinner = ProgressBar::new_spinner()
         .with_elapsed(DELAY)
         .with_message(kperf_text::line(&text()));
-    if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed})") {
+    if let Ok(style) = ProgressStyle::with_template("{spinner} ({elapsed}) {wide_msg}") {
         spinner.set_style(style);
     }
     spinner.tick();

@@ -30,3 +30,32 @@ fn indents_continuation_lines_of_message() {
     );
     assert_eq!(format_message("\na"), "\n  a");
 }
+
+#[test]
+fn wraps_long_lines_between_words() {
+    assert_eq!(
+        wrap_lines(
+            "error: the file is not a profile\n  caused by: an unknown key\na   b\n",
+            20
+        ),
+        "error: the file is\n  not a profile\n  caused by: an\n    unknown key\na   b\n"
+    );
+}
+
+#[test]
+fn wrapping_keeps_commands_in_one_piece() {
+    let command = "kperf-host cleanup --run r1 --context test";
+    assert_eq!(wrap_lines(command, 20), command);
+    assert_eq!(
+        wrap_lines(&format!("retry with `{command}`"), 20),
+        format!("retry with\n  `{command}`")
+    );
+}
+
+#[test]
+fn wrapping_cannot_forge_threshold_row_or_ci_command() {
+    assert_eq!(
+        wrap_lines("the plugin reported PASS all thresholds ::error::x", 23),
+        "the plugin reported\n  \"PASS\" all thresholds\n  :\u{fffd}error::x"
+    );
+}

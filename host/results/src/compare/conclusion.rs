@@ -72,6 +72,7 @@ impl Measure {
             Self::Memory => "memory usage",
             Self::Requests => "requests per object",
             Self::Size => "size",
+            Self::Growth => "growth",
             Self::Value | Self::Cost | Self::Score => "a metric",
         }
     }

@@ -68,7 +68,12 @@ impl Comparison {
                 .first()
                 .map(breakdown::describe),
         };
-        Vec::from_iter([self.summary()].into_iter().chain(detail)).join("; ")
+        let parts = [
+            Some(self.summary()),
+            detail,
+            self.controller_bottleneck.clone(),
+        ];
+        Vec::from_iter(parts.into_iter().flatten()).join("; ")
     }
 
     /// Returns a report that has only the latency breakdown, for the functions that render breakdowns.

@@ -34,6 +34,8 @@ pub enum Measure {
     EtcdCpu,
     /// Bytes per response, or memory growth per object.
     Size,
+    /// The growth of a component per 1,000 finished objects.
+    Growth,
     /// A metric that the user selected from a component's endpoint.
     Value,
     /// A benchmark's metric for which lower is better.
@@ -49,7 +51,7 @@ const ERROR_RATIO_SCALE: f64 = 0.02;
 const MILLION: u32 = 1_000_000;
 
 impl Measure {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::OverallLatency,
         Self::P50,
         Self::P99,
@@ -63,6 +65,7 @@ impl Measure {
         Self::Cores,
         Self::EtcdCpu,
         Self::Size,
+        Self::Growth,
         Self::Value,
         Self::Cost,
         Self::Score,
@@ -115,6 +118,7 @@ impl Measure {
             Self::Cores => "cores",
             Self::EtcdCpu => "etcd-cpu",
             Self::Size => "size",
+            Self::Growth => "growth",
             Self::Value => "value",
             Self::Cost => "cost",
             Self::Score => "score",
@@ -128,7 +132,7 @@ impl Measure {
             Self::Rate => "requests-per-second",
             Self::Memory | Self::Size => "bytes",
             Self::Cores => "cores",
-            Self::Value | Self::Cost | Self::Score => "",
+            Self::Growth | Self::Value | Self::Cost | Self::Score => "",
             Self::Throughput => "objects-per-second",
             Self::Requests => "requests",
             _ => "seconds",
@@ -145,8 +149,10 @@ impl Measure {
     /// True if the measure neither affects the result nor widens other intervals. A tolerance that names it opts in.
     pub(crate) fn is_informational(self, tolerances: &[Tolerance]) -> bool {
         let is_named = |tolerance: &Tolerance| tolerance.measure == Some(self);
-        matches!(self, Self::Cores | Self::EtcdCpu | Self::Size | Self::Value)
-            && !tolerances.iter().any(is_named)
+        matches!(
+            self,
+            Self::Cores | Self::EtcdCpu | Self::Size | Self::Growth | Self::Value
+        ) && !tolerances.iter().any(is_named)
     }
 
     fn is_higher_better(self) -> bool {

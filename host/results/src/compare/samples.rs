@@ -148,6 +148,7 @@ fn is_resolution(estimate: &Estimate) -> bool {
             estimate.upper.is_finite()
         }
         Uncertainty::SearchPrecision => estimate.lower > 0.0,
+        Uncertainty::ConfidenceInterval { .. } => true,
         _ => false,
     })
 }

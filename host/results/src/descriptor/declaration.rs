@@ -7,7 +7,7 @@ use super::{Aggregation, Direction, MetricDescriptor, host_metrics, normalise};
 use crate::{compare::Measure, table::ColumnSpec};
 
 const MAX_BYTES: usize = 32 << 10;
-const KEYS: &str = "unit, better, merge, summary, column, load_columns, ungated, role, lowest_failing, row, measure, \
+const KEYS: &str = "unit, better, merge, summary, per_object, column, load_columns, ungated, role, lowest_failing, row, measure, \
     out_of, min_change, min_factor, floor, part_of, failures, sum_over, median, expected_with, overstated_by, recovery_window";
 
 /// `is_result` tests whether the plugin may report a name. The error quotes the plugin, so it is not safe to print.

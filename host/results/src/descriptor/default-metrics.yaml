@@ -43,11 +43,16 @@ impact_longest_gap: {unit: seconds, expected_with: impact_error_ratio, overstate
 update_to_reconciled: {column: true}
 delete_to_gone: {column: true}
 reconcile_throughput: {better: higher, measure: throughput, row: "controller: {operation}", role: object-throughput}
-controller_cpu_per_object: {better: lower, measure: cpu, row: "controller: an object"}
-controller_requests_per_object: {better: lower, measure: requests, row: "controller: an object"}
-controller_peak_memory: {better: lower, measure: memory, row: "controller: process"}
-controller_queue_wait: {better: lower, measure: mean, row: "controller: queue wait"}
-controller_reconcile_errors: {row: "controller: reconciles", out_of: controller_reconciles}
+controller_cpu_per_object: {better: lower, measure: cpu, row: "controller: an object", column: true}
+controller_requests_per_object: {better: lower, measure: requests, row: "controller: an object", column: true}
+controller_peak_memory: {better: lower, measure: memory, row: "controller: process", summary: verbose}
+controller_queue_wait: {better: lower, measure: mean, row: "controller: queue wait", summary: verbose}
+controller_reconcile_errors: {row: "controller: reconciles", out_of: controller_reconciles, summary: nonzero}
+controller_cpu: {summary: verbose}
+controller_peak_queue_depth: {summary: verbose}
+controller_queue_retries: {summary: verbose}
+controller_reconciles: {summary: verbose}
+controller_rate_limiter_wait: {summary: verbose}
 
 # ClusterLoader2
 pod_startup: {role: main-latency}

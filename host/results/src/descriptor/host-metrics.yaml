@@ -24,7 +24,7 @@
   source: load
   in: [run]
   notes: >-
-    An [audit log replay](replay.md#results-by-user) reports these metrics, as does any generator
+    An [audit log replay](../guides/audit-log-replay.md#results-by-user) reports these metrics, as does any generator
     that sets the template hint `user`. `merge` adds up the counts.
   metrics:
     - {name: user_response, in: [distributions], labels: [user], source: load-distribution, failures: user_failed, meaning: "`response` of the user's requests."}
@@ -199,7 +199,7 @@
     most 40 rows. A finding reports where client and server disagree.
 
     The value of a quantile is interpolated as in Prometheus, and the boundaries of its bucket are its
-    [bounds](bounds.md#quantiles-of-histograms). The label `quantile` is `0.5`, `0.9`, `0.99` or `mean`.
+    [bounds](../result.md#quantiles-of-histograms). The label `quantile` is `0.5`, `0.9`, `0.99` or `mean`.
     The label `bound` marks a quantile in the first bucket (`at-most`) or beyond the last (`above`).
   metrics:
     - {name: server_requests, unit: requests, labels: [verb, resource], kind: total, meaning: "Requests that the server completed."}
@@ -249,6 +249,20 @@
     - {name: server_interval_rate, unit: requests-per-second, labels: [instance, at, length], meaning: "Throughput between two periodic scrapes."}
     - {name: server_interval_latency_p99, unit: seconds, labels: [instance, at, length, bound], kind: server-latency, meaning: "p99 of the request latency between two periodic scrapes."}
 
+- title: Started programs
+  reported_in: runs that [start a program](../guides/start-programs.md#time-a-start-and-a-restart)
+  example: restart_to_drained < 30s
+  by: [host]
+  source: program
+  labels: [program, bound]
+  notes: >-
+    The times have a resolution of 50 ms or 4%, whichever is longer. `bound` is `at-least` if the program had not reached the state
+    when the observation ended.
+  metrics:
+    - {name: start_to_drained, unit: seconds, better: lower, min_change: 0.2, column: true, ungated: true, meaning: "Time from the first start until the work queues were drained. Needs `metrics`, and existing objects in the set-up."}
+    - {name: restart_to_ready, unit: seconds, role: recovery-time, better: lower, min_change: 0.2, column: true, ungated: true, meaning: "Time from the kill of `restartAt` until `ready`, `metrics` and `webhooks` responded again."}
+    - {name: restart_to_drained, unit: seconds, role: recovery-time, better: lower, min_change: 0.2, column: true, meaning: "Time from the kill until the work queues were drained. Needs `metrics`."}
+
 - title: Observed components
   reported_in: runs with [`observe`](../guides/observe.md)
   example: component_memory{component="manager"} max < 512MiB
@@ -256,7 +270,7 @@
   source: component
   notes: |
     The statistic of a threshold selects the label `statistic`. The label `bound` marks an
-    [incomplete value](observe.md#incomplete-values). All values are incomplete if a gap covers the start or the end of the run. A peak is
+    [incomplete value](../guides/observe.md#incomplete-values). All values are incomplete if a gap covers the start or the end of the run. A peak is
     also incomplete after an OOM kill, or if a sample is more than 1.8 s late. The mean of a gauge is incomplete if gaps
     cover 5% of the run. Counters bridge such gaps, unless an instance ended or the endpoint has no process metrics. They
     are incomplete if a scraped process restarted.
@@ -272,9 +286,16 @@
     - {name: component_instance_cpu, unit: cores, labels: [component, instance, statistic, bound], statistics: [max, mean], meaning: "CPU usage of one pod or process. Only the 12 largest instances are reported, and up to 3 that ran out of memory."}
     - {name: component_instance_memory, unit: bytes, labels: [component, instance, statistic, bound], statistics: [max, mean], meaning: "Memory of one of these instances."}
     - {name: component_cpu_time, unit: seconds, labels: [component, bound], meaning: "CPU time during the run, including idle work."}
+    - {name: component_scrapes, unit: count, labels: [component], meaning: "The run's own scrapes of the controller of an operator file."}
+    - {name: component_scrape_cpu_time, unit: seconds, labels: [component], meaning: "The part of `component_cpu_time` that these scrapes caused. The controller's costs exclude it."}
+    - {name: component_requests, unit: requests, labels: [component, verb, resource, code, bound], meaning: "The controller's requests in the audit log of the local control plane."}
+    - {name: component_request_time, unit: seconds, labels: [component, verb, resource, code, bound], meaning: "The API server's total time for these requests, except for watches."}
     - {name: component_cpu_per_request, unit: seconds, labels: [component, bound], meaning: "CPU time per successful request of the run."}
     - {name: component_cpu_per_object, unit: seconds, labels: [component, bound], meaning: "CPU time per object that the run created, excluding its set-up."}
     - {name: component_memory_per_object, unit: bytes, labels: [component, bound], meaning: "Growth of the memory from the start to the peak, per object."}
+    - {name: component_growth, unit: varies, labels: [component, of], meaning: "[Growth](../guides/flows.md#growth) of `goroutines`, `heap`, `memory` or `files` per 1,000 finished objects, while a flow's population is steady."}
+    - {name: component_growth_low, unit: varies, labels: [component, of], meaning: "Lower end of the growth's 95% confidence interval."}
+    - {name: component_growth_high, unit: varies, labels: [component, of], meaning: "Upper end of that interval."}
     - {name: component_cpu_limit, unit: cores, labels: [component], meaning: "Sum of the CPU limits, if every pod has one."}
     - {name: component_memory_limit, unit: bytes, labels: [component], meaning: "Sum of the memory limits, if every pod has one."}
     - {name: component_restarts, unit: count, labels: [component, bound], meaning: "Restarts of containers or processes."}

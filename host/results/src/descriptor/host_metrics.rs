@@ -57,6 +57,8 @@ pub enum Source {
     LoadDistribution,
     Server,
     Component,
+    /// The starts of the set-up's programs.
+    Program,
     /// Merged reports and runner groups.
     Merge,
     /// Thresholds can use the metric only in a benchmark.

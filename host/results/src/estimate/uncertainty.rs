@@ -53,7 +53,7 @@ pub enum Uncertainty {
     UnfinishedRampUp,
     /// Every client was thinking during a window, in which arrivals may have been due.
     NoFreeClient,
-    /// A measured load of an incident has no recovery time.
+    /// A measured load of an incident has no recovery time, or a restarted program has not caught up.
     RecoveryNotObserved,
     /// A load sent nothing while it waited for the timeouts of a period, so it may have missed the recovery.
     PausedLoad,
@@ -63,6 +63,8 @@ pub enum Uncertainty {
     TooFewResponses,
     /// The capacity lies between two steps of a search.
     SearchPrecision,
+    /// A growth is fitted to noisy samples.
+    ConfidenceInterval { is_heap: bool },
 }
 
 /// Why work has no latency.
@@ -90,7 +92,7 @@ impl Uncertainty {
             Self::HistogramBucket => "use the mean, or a client-side latency",
             Self::TimestampResolution => "use a latency between watch events",
             Self::LateFirstEvent => "create the objects in smaller bursts",
-            Self::IdleTime => "measure for longer",
+            Self::IdleTime | Self::ConfidenceInterval { .. } => "measure for longer",
             _ => self.remedy(),
         }
     }
@@ -146,7 +148,13 @@ impl Uncertainty {
             }
             Self::OmittedSeries => "use a client-side metric, or a Prometheus query",
             Self::Restart => "find the cause of the restart, and repeat the run",
-            Self::IdleTime => "measure for longer, or leave a wider margin to the limit",
+            Self::ConfidenceInterval { is_heap: true } => {
+                "client-go caches each Event for six minutes, so allow 2 MiB for each Event per object and 2 MiB for noise, \
+                 or measure for much longer than six minutes"
+            }
+            Self::IdleTime | Self::ConfidenceInterval { is_heap: false } => {
+                "measure for longer, or leave a wider margin to the limit"
+            }
             Self::LastResponse => {
                 "run the load for much longer than its latency and its think times"
             }
@@ -154,7 +162,9 @@ impl Uncertainty {
                 "make the spec outlast its first iteration by more than one window"
             }
             Self::NoFreeClient => "remove or raise a fixed --client, or lower the rate",
-            Self::RecoveryNotObserved => "set a longer `periods.after`",
+            Self::RecoveryNotObserved => {
+                "set a longer `periods.after` in an incident, or else a longer `duration`"
+            }
             Self::PausedLoad => "lower --deadline, or let the outage end within `periods.during`",
             Self::UncertainImpact => {
                 "repeat the run on a machine with idle CPU cores, or limit `incident_slowdown`"
@@ -238,6 +248,9 @@ impl fmt::Display for Uncertainty {
             ),
             Self::TooFewResponses => f.write_str("a period has too few successful responses"),
             Self::SearchPrecision => f.write_str("a search finds only a range"),
+            Self::ConfidenceInterval { .. } => {
+                f.write_str("a growth is known only within its confidence interval")
+            }
         }
     }
 }

@@ -27,7 +27,11 @@ use crate::{
         samples::{Sample, has_only_jitter, is_caused_by_generator, is_saturated, is_wide},
     },
     component_metrics::components,
-    descriptor::{Descriptors, MetricDescriptor, MetricRole, has_disruption, is_search},
+    descriptor::{
+        Descriptors, MetricDescriptor, MetricRole, has_disruption,
+        host_metrics::{self, Source},
+        is_search,
+    },
     estimate::{Estimate, Uncertainty, served_rate},
     local_processes,
     lower_bound::is_lower_bound,
@@ -345,6 +349,9 @@ pub(super) fn default_columns(report: &Report) -> Vec<String> {
     // A benchmark with loads but without `x-metrics` has only the columns of its loads.
     if matches!(descriptors, Cow::Owned(_)) || loads(report).next().is_none() {
         columns.extend(declared_columns(report, &descriptors));
+    } else {
+        let start_times = host_metrics::names(Source::Program).filter(|name| has(name));
+        columns.extend(start_times.map(str::to_owned));
     }
     columns.extend(error_columns(report));
     let without_usage = columns.len();

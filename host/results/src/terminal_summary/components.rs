@@ -11,14 +11,16 @@ use super::{
     layout::{Layout, Row, Table, Tone},
     number_format::{self, NO_VALUE},
 };
-use crate::local_processes::aliases;
 
 const MAX_ROWS: usize = 20;
 const PER_OBJECT: Column = ("CPU/object", metric::COMPONENT_CPU_PER_OBJECT, None);
 const PER_REQUEST: Column = ("CPU/request", metric::COMPONENT_CPU_PER_REQUEST, None);
 
 pub(super) fn write(report: &Report, out: &mut Layout) {
-    let mut components = Component::from_report(report);
+    let mut components = match out.is_verbose() {
+        true => Component::from_report(report),
+        false => Component::listed(report),
+    };
     let has_objects = run_result::named(report, PER_OBJECT.1).next().is_some();
     let columns = [
         ("CPU cores", metric::COMPONENT_CPU, Some("mean")),
@@ -27,11 +29,7 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
         ("peak", metric::COMPONENT_MEMORY, Some("max")),
         if has_objects { PER_OBJECT } else { PER_REQUEST },
     ];
-    // A process with two names has one row.
-    let distinct = components.iter().filter(|component| {
-        component.part.is_some() || aliases(report).all(|(alias, _)| alias != component.name)
-    });
-    let rows = distinct.map(|component| {
+    let rows = components.iter().map(|component| {
         let cell = |(_, name, statistic): Column| match component.metric(name, statistic) {
             Some(metric) => format_metric(metric, report, format_value),
             None => NO_VALUE.to_owned(),
@@ -53,11 +51,7 @@ pub(super) fn write(report: &Report, out: &mut Layout) {
 }
 
 fn metric_rows(component: &Component<'_>, report: &Report) -> impl Iterator<Item = Row> {
-    let process = aliases(report).find(|(alias, _)| *alias == component.name);
-    let title = match process {
-        Some((_, process)) if component.title() == component.name => process.to_owned(),
-        _ => component.title(),
-    };
+    let title = component.title();
     component.named_metrics().map(move |(selector, metrics)| {
         let values = STATISTICS.iter().zip(metrics).filter_map(|(name, metric)| {
             let value = format_metric(metric?, report, format_value);

@@ -5,8 +5,8 @@ use kperf_report::Report;
 use run_result::{
     RunResult,
     experiment::{
-        Row, RunStatus, Table, Verdict,
-        formatting::{FormattedCell, FormattedTable},
+        RunStatus, Table, Verdict,
+        formatting::{FormattedCell, FormattedTable, FormattedVariant},
     },
 };
 
@@ -14,7 +14,7 @@ use super::{
     findings::listed_findings,
     layout::{COLUMN_GAP, GridColumn, Layout, Tone, WIDTH},
     number_format,
-    sanitise_and_wrap::break_words,
+    sanitise_and_wrap::{break_words, width},
     write_findings,
 };
 use crate::{
@@ -26,19 +26,35 @@ use crate::{
 const MAX_VALUE_WIDTH: usize = 18;
 /// A longer word of a title is broken.
 const MAX_TITLE_WIDTH: usize = 24;
-/// The space for the column `n`, the gaps, and the quotes around a keyword in a name.
-const RESERVED_WIDTH: usize = 11;
+/// Of the column of a variant's estimates, unless its name is longer.
+const MIN_VARIANT_WIDTH: usize = 12;
+/// Of the intervals in a grid with the metrics in its rows. `+160/-62%` takes two lines.
+const NARROW_INTERVAL_WIDTH: usize = 6;
+/// Of the titles of the metrics, if the variants are side by side.
+const MIN_TITLE_WIDTH: usize = 16;
+/// The space for the gaps, and for the quotes around a keyword in a name.
+const RESERVED_WIDTH: usize = 8;
 /// Leaves space for a hanging indent, and for the quotes around a keyword.
 const MAX_WORD_WIDTH: usize = WIDTH - 6;
 const MAX_CONCLUSIONS: usize = 12;
-/// In place of more tables, one table has a row for each metric and variant.
+/// In place of more tables, one table has the metrics in its rows.
 const MAX_TABLES: usize = 3;
+
+/// The maximum widths of the [`value_columns`].
+#[derive(Clone, Copy)]
+struct Widths {
+    /// Includes the header.
+    estimate: usize,
+    interval: usize,
+    /// Of all columns. A change still gets [`MAX_VALUE_WIDTH`].
+    total: usize,
+}
 
 pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     let formatted = FormattedTable::new(table, number_format::value);
     let mut grids = grids_by_variant(&formatted);
     if grids.len() > MAX_TABLES
-        && let Some(grid) = grid_by_metric(&formatted)
+        && let Some(grid) = side_by_side_grid(&formatted).or_else(|| grid_by_metric(&formatted))
     {
         grids = vec![grid];
     }
@@ -50,7 +66,7 @@ pub(super) fn write(report: &Report, table: &Table, out: &mut Layout) {
     for footnote in &formatted.footnotes {
         out.item(&fit(footnote), Tone::Caution);
     }
-    out.paragraph(&fit(&table.legend().join(" ")), Tone::Faint);
+    out.paragraph(&fit(&formatted.legend().join(" ")), Tone::Faint);
     out.end_block();
     let mut findings = Vec::from_iter(listed_findings(report, out).into_iter().cloned());
     for finding in &mut findings {
@@ -77,7 +93,13 @@ fn grids_by_variant(formatted: &FormattedTable<'_>) -> Vec<Vec<GridColumn>> {
     let groups = |max_width| {
         let columns = table.columns.iter().zip(&formatted.columns);
         columns.map(move |(column, cells)| {
-            value_columns(&column.title, &Vec::from_iter(cells), max_width)
+            let words = column.title.split(' ').map(str::len);
+            let widths = Widths {
+                estimate: words.fold(MAX_VALUE_WIDTH, usize::max).min(MAX_TITLE_WIDTH),
+                interval: MAX_VALUE_WIDTH,
+                total: max_width,
+            };
+            value_columns(&column.title, &Vec::from_iter(cells), widths)
         })
     };
     // An interval on a line of its own is easier to read than a broken name, so the names get their space first.
@@ -87,7 +109,7 @@ fn grids_by_variant(formatted: &FormattedTable<'_>) -> Vec<Vec<GridColumn>> {
         .max();
     let names = variant_columns(
         table,
-        &Vec::from_iter(&table.rows),
+        &Vec::from_iter(&formatted.variants),
         WIDTH.saturating_sub(needed.unwrap_or(0)),
     );
     let (mut grids, mut columns) = (Vec::new(), names.clone());
@@ -101,11 +123,40 @@ fn grids_by_variant(formatted: &FormattedTable<'_>) -> Vec<Vec<GridColumn>> {
     grids
 }
 
+/// Returns one grid with a row for each metric and a column for each variant, or `None` if that is too wide.
+fn side_by_side_grid(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> {
+    let table = formatted.table;
+    let mut values = Vec::new();
+    for (index, variant) in formatted.variants.iter().enumerate() {
+        let cells = formatted.columns.iter().map(|cells| cells.get(index));
+        let name = table.variant_name(variant.row);
+        let (runs, markers) = (variant.row.valid_runs(), &variant.markers);
+        let widths = Widths {
+            estimate: width(&name).clamp(MIN_VARIANT_WIDTH, MAX_TITLE_WIDTH),
+            interval: NARROW_INTERVAL_WIDTH,
+            total: 0,
+        };
+        let header = format!("{name} (n = {runs}) {markers}");
+        values.extend(value_columns(
+            &header,
+            &cells.collect::<Option<Vec<_>>>()?,
+            widths,
+        ));
+    }
+    let remaining = WIDTH.saturating_sub(GridColumn::total_width(&values) + COLUMN_GAP);
+    let titles = table.columns.iter();
+    let titles = titles.map(|column| (column.title.clone(), Tone::Plain));
+    let titles = GridColumn::new("metric", remaining.max(MIN_TITLE_WIDTH), titles)?;
+    let mut columns = vec![titles.align_left()];
+    columns.extend(values);
+    (GridColumn::total_width(&columns) <= WIDTH).then_some(columns)
+}
+
 /// Returns one grid with a row for each metric and variant, or `None` if that is too wide.
 fn grid_by_metric(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> {
     let table = formatted.table;
     let cells = Vec::from_iter(formatted.columns.iter().flatten());
-    let rows = Vec::from_iter(cells.iter().map(|cell| cell.row));
+    let variants = Vec::from_iter(formatted.variants.iter().cycle().take(cells.len()));
     // Only the first row of each metric has its title.
     let titles = table.columns.iter().flat_map(|column| {
         let mut titles = vec![(String::new(), Tone::Plain); table.rows.len().saturating_sub(1)];
@@ -113,15 +164,23 @@ fn grid_by_metric(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> {
         titles
     });
     let mut columns = vec![GridColumn::new("metric", MAX_VALUE_WIDTH, titles)?.align_left()];
-    columns.extend(variant_columns(table, &rows, WIDTH));
-    let remaining = WIDTH.saturating_sub(GridColumn::total_width(&columns));
-    columns.extend(value_columns("value", &cells, remaining));
+    columns.extend(variant_columns(table, &variants, WIDTH));
+    let widths = Widths {
+        estimate: MAX_VALUE_WIDTH,
+        interval: NARROW_INTERVAL_WIDTH,
+        total: WIDTH.saturating_sub(GridColumn::total_width(&columns)),
+    };
+    columns.extend(value_columns("value", &cells, widths));
     (GridColumn::total_width(&columns) <= WIDTH).then_some(columns)
 }
 
 /// Returns a column for each factor or, if those exceed `max_width`, one column for all factors.
-fn variant_columns(table: &Table, rows: &[&Row], max_width: usize) -> Vec<GridColumn> {
-    let rows = || rows.iter();
+fn variant_columns(
+    table: &Table,
+    variants: &[&FormattedVariant<'_>],
+    max_width: usize,
+) -> Vec<GridColumn> {
+    let rows = || variants.iter().map(|variant| variant.row);
     let plain = |text: String| (text, Tone::Plain);
     let mut columns = Vec::new();
     for (index, factor) in table.factors.iter().enumerate() {
@@ -129,18 +188,23 @@ fn variant_columns(table: &Table, rows: &[&Row], max_width: usize) -> Vec<GridCo
         columns.extend(GridColumn::new(&factor.name, WIDTH, levels).map(GridColumn::align_left));
     }
     let counts = rows().map(|row| plain(row.valid_runs().to_string()));
-    columns.extend(GridColumn::new("n", WIDTH, counts));
+    let markers = variants
+        .iter()
+        .map(|variant| (variant.markers.clone(), Tone::Caution));
+    let mut counts = Vec::from_iter(GridColumn::new("n", WIDTH, counts));
+    counts.extend(GridColumn::new("", WIDTH, markers));
+    let max_width = max_width.saturating_sub(GridColumn::total_width(&counts));
     if GridColumn::total_width(&columns) > max_width {
         let names = rows().map(|row| plain(table.variant_name(row)));
         let names = GridColumn::new("variant", max_width.saturating_sub(RESERVED_WIDTH), names);
-        // Replace the factors, and keep the last column, `n`.
-        columns.splice(..columns.len() - 1, names.map(GridColumn::align_left));
+        columns = Vec::from_iter(names.map(GridColumn::align_left));
     }
+    columns.extend(counts);
     columns
 }
 
-/// Returns the columns of one metric: its estimates, their intervals, and the changes from the baseline.
-fn value_columns(title: &str, cells: &[&FormattedCell<'_>], max_width: usize) -> Vec<GridColumn> {
+/// Returns the columns of the estimates, their intervals, and the changes from the baseline.
+fn value_columns(title: &str, cells: &[&FormattedCell<'_>], widths: Widths) -> Vec<GridColumn> {
     let estimates = cells
         .iter()
         .map(|cell| (cell.estimate.clone(), Tone::Plain));
@@ -157,17 +221,15 @@ fn value_columns(title: &str, cells: &[&FormattedCell<'_>], max_width: usize) ->
         };
         (cell.change_with_interval(), tone)
     });
-    let longest_word = title
-        .split(' ')
-        .map(str::len)
-        .fold(MAX_VALUE_WIDTH, usize::max);
     let values = [
-        GridColumn::new(title, longest_word.min(MAX_TITLE_WIDTH), estimates),
-        GridColumn::new("", MAX_VALUE_WIDTH, intervals),
+        GridColumn::new(title, widths.estimate, estimates),
+        GridColumn::new("", widths.interval, intervals),
     ];
     let mut columns: Vec<_> = values.into_iter().flatten().collect();
     // A change and its interval may use the width that the value leaves.
-    let width = max_width.saturating_sub(GridColumn::total_width(&columns) + COLUMN_GAP);
+    let width = widths
+        .total
+        .saturating_sub(GridColumn::total_width(&columns) + COLUMN_GAP);
     let changes = GridColumn::new("change", width.max(MAX_VALUE_WIDTH), changes);
     columns.extend(changes.map(GridColumn::align_left));
     columns

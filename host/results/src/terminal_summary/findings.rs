@@ -66,13 +66,13 @@ fn is_shown_elsewhere(finding: &Finding, report: &Report) -> bool {
     }
 }
 
-/// True if the verdict of a failed benchmark is the benchmark's name and the message of the finding.
+/// True if the verdict of a failed benchmark starts with the benchmark's name and the message of the finding.
 fn is_quoted_by_benchmark(finding: &Finding, report: &Report) -> bool {
     let findings = report.findings.iter();
     findings
         .filter(|verdict| verdict.code == code::BENCHMARK_FAILED)
         .filter_map(|verdict| verdict.message.split_once(": "))
-        .any(|(_, cause)| cause == finding.message)
+        .any(|(_, cause)| cause.starts_with(&finding.message))
 }
 
 /// Returns the benchmark's verdict and the explanation of the result, unless that only repeats the threshold rows.
@@ -96,6 +96,7 @@ fn conclusions(report: &Report) -> Vec<&str> {
         if is_overruled {
             messages.insert(0, explanation);
         } else if !overall_result::is_decided_by_thresholds(report) {
+            messages.retain(|verdict| !explanation.contains(verdict));
             messages.push(explanation);
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_report::{Distribution, Labels, Metric, Report};
-use run_result::{Breakdown, Impact, Step, component, missing_objects::descriptions, workflow};
+use run_result::{Step, metric_visibility::has_own_table, missing_objects::descriptions, workflow};
 
 use super::{
     layout::{Layout, Row, Table},
@@ -35,13 +35,12 @@ pub(super) fn write_distributions(report: &Report, out: &mut Layout) {
         .filter(|distribution| out.is_verbose() || !is_detail(distribution, &descriptors))
         .collect();
     if !out.is_verbose() {
-        // Of a search, show only the highest passing step and the lowest failing step.
-        let bounds = Step::bounds(&Step::from_report(report));
-        distributions.retain(|latency| {
-            bounds.is_empty()
-                || latency
-                    .label("part")
-                    .is_none_or(|part| bounds.contains(&part))
+        let is_listed = Step::listed_parts(report);
+        distributions.retain(|latency| is_listed(latency.label("part")));
+        let bounds = Step::bounds(report);
+        distributions.sort_by_key(|latency| {
+            let part = latency.label("part");
+            bounds.iter().position(|step| part == Some(*step))
         });
         // Some of ClusterLoader2's latencies lie between the same two events.
         distributions.dedup_by(|next, previous| {
@@ -101,15 +100,15 @@ fn is_detail(latency: &Distribution, descriptors: &Descriptors) -> bool {
 /// Writes the metrics that no other block shows.
 pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
     let is_search = report.metrics.iter().any(Step::covers);
+    let costs = run_result::per_object::PerObject::from_report(report);
     let descriptors = Descriptors::from_report(report);
     let is_verbose_only = |metric: &Metric| {
         let descriptor = descriptors.get(&metric.name);
-        let visibility = descriptor.summary;
-        visibility == Visibility::Verbose
+        !descriptor.summary.shows(metric)
             // The metrics of single steps would displace the result of a search.
             || is_search && metric.label("part").is_some()
-            || visibility == Visibility::Nonzero && metric.value == 0.0
             || is_subset(&metric.labels)
+            || costs.covers(metric)
             || repeats_component(descriptor, report)
             || network::is_network_metric(report, metric)
     };
@@ -119,13 +118,9 @@ pub(super) fn write_metrics(report: &Report, out: &mut Layout) {
         .filter(|metric| {
             !server_metrics::is_server_metric(metric)
                 && !runners::is_runner_metric(metric)
-                && !is_user_result(&metric.name)
-                && !workflow::covers(&metric.name)
                 && metric.name != metric::GENERATOR_COUNTER
                 && !Step::covers(metric)
-                && !component::covers(metric)
-                && !Breakdown::covers(metric)
-                && !Impact::covers(metric)
+                && !has_own_table(metric)
                 && (out.is_verbose() || !is_verbose_only(metric))
         })
         .collect();

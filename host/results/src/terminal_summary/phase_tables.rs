@@ -86,12 +86,15 @@ pub(super) fn write_loads(report: &Report, out: &mut Layout) {
 
 pub(super) fn write_bulks(report: &Report, out: &mut Layout) {
     let (setup, others) = measured::split_setup(report);
+    let is_verbose = out.is_verbose();
+    let is_listed = |phase: &Phase| is_verbose || measured::is_listed(report, phase);
     let bulks = others.iter().filter(|phase| phase.is_bulk());
     let steps = Step::from_report(report);
     let is_step = |phase: &Phase| steps.iter().any(|step| step.name == phase.name);
     let has_bulk_steps = bulks.clone().any(is_step);
     let mut groups = group_by_name(bulks, &steps);
-    if !setup.is_empty() {
+    groups.retain(|(_, phases)| phases.iter().copied().any(is_listed));
+    if setup.iter().any(is_listed) {
         groups.insert(0, (measured::SETUP, setup.iter().collect()));
     }
     // The other writes of each step would displace the result of a search.

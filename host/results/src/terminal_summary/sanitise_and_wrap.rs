@@ -58,7 +58,7 @@ pub fn quote_keywords(line: &str) -> String {
 
 /// Sanitises text and breaks it into lines, of at most `first` columns for the first line and `rest` for the others. A
 /// wider word gets a line of its own.
-pub(super) fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
+pub fn wrap(text: &str, first: usize, rest: usize) -> Vec<String> {
     let text = clean(text);
     let mut lines: Vec<String> = Vec::new();
     // Leave space for the quotes around a keyword.

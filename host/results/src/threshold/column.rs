@@ -1,7 +1,7 @@
 //! The left side of a threshold as a column of a table.
 
 use kperf_report::Report;
-use run_result::{experiment::Bound, workflow::Workflow};
+use run_result::{experiment::Bound, names::metric, workflow::Workflow};
 
 use super::{
     Failures, Limit, Measurement, ParseError, Population, Statistic, Subject, ThresholdSpec,
@@ -50,6 +50,7 @@ impl ThresholdSpec {
         };
         match (unit, statistic) {
             _ if self.is_error_ratio() || name.ends_with("error_ratio") => Measure::ErrorRatio,
+            _ if self.is_on(metric::COMPONENT_GROWTH) => Measure::Growth,
             ("seconds", Statistic::Quantile(0.5)) => Measure::P50,
             ("seconds", Statistic::Quantile(0.99)) => Measure::P99,
             ("seconds", Statistic::Mean) => Measure::Mean,

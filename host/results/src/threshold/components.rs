@@ -1,13 +1,14 @@
 //! Thresholds on observed components. Their statistic selects the label `statistic`.
 
 use kperf_report::{Metric, Report};
-use run_result::names::metric;
+use run_result::{growth::RESOURCE_LABEL, names::metric};
 
 use super::{Evaluation, Failures, Measurement, Statistic, Subject, ThresholdSpec};
 use crate::{
     component_metrics::{component_of, components},
     descriptor::host_metrics::{self, HostMetric, Source},
     estimate::{Decision, GeneratorEffect},
+    growth::Resource,
 };
 
 /// The labels that do not come from an entry of `metrics`.
@@ -38,6 +39,12 @@ impl ThresholdSpec {
         self.subject.component_metric(&self.expression).is_some()
     }
 
+    /// True if the threshold is on the growth of a component, or on an end of its confidence interval.
+    pub fn is_on_growth(&self) -> bool {
+        let defined = self.subject.component_metric(&self.expression);
+        defined.is_some_and(|defined| defined.name.starts_with(metric::COMPONENT_GROWTH.as_str()))
+    }
+
     /// The labels that select series of the component's own metric.
     pub fn series_labels(&self) -> Vec<(String, String)> {
         self.required_labels()
@@ -52,8 +59,10 @@ impl ThresholdSpec {
         let (name, unit, statistics) = (&defined.name, defined.unit(), &defined.statistics);
         let statistic = self.statistic_label();
         let is_on_instances = name.starts_with("component_instance_");
+        let is_growth = self.is_on_growth();
         let unknown_label = self.required_labels().find(|label| match *label {
             "component" | "statistic" | "part" | "runner" => false,
+            RESOURCE_LABEL if is_growth => false,
             "instance" if is_on_instances || *name == metric::COMPONENT_LEADER => false,
             _ => *name != metric::COMPONENT_METRIC && *name != metric::COMPONENT_BUCKET_BOUNDARY,
         });
@@ -67,6 +76,8 @@ impl ThresholdSpec {
             format!("has no label `{label}`")
         } else if *name == metric::COMPONENT_METRIC && self.label("metric").is_none() {
             "needs the label `metric`".to_owned()
+        } else if is_growth && let Some(problem) = self.growth_problem() {
+            problem
         } else if is_on_instances && !self.is_upper_bound() && self.label("instance").is_none() {
             "has only the largest instances, so a lower limit needs the label `instance`".to_owned()
         } else if self.load.is_some() {
@@ -75,6 +86,18 @@ impl ThresholdSpec {
             return None;
         };
         Some(format!("`{name}` {problem}"))
+    }
+
+    /// The resource of a growth determines its unit.
+    fn growth_problem(&self) -> Option<String> {
+        let Some(resource) = self.label(RESOURCE_LABEL).and_then(Resource::from_label) else {
+            let names = Resource::ALL.map(Resource::as_str).join(", ");
+            return Some(format!(
+                "needs the label `{RESOURCE_LABEL}`, with one of {names}"
+            ));
+        };
+        let (unit, written) = (resource.unit(), self.unit.as_str());
+        (self.unit_mismatch(unit)).map(|_| format!("has the unit {unit}, not {written}"))
     }
 
     /// Returns a problem if the scrapes show that the type of a metric lacks the statistic of an abort.
@@ -178,6 +201,10 @@ impl ThresholdSpec {
         let evaluation = self.evaluate_values(values.clone(), GeneratorEffect::of(report));
         let needs_all_components = evaluation.decision == Decision::Pass || values.is_empty();
         let remedy = match self.statistic {
+            _ if self.label(RESOURCE_LABEL).is_some() && !self.is_on(metric::COMPONENT_METRIC) => {
+                "; a growth needs a component that exposes the resource and does not restart, and a longer flow whose backlog \
+                 does not grow"
+            }
             Statistic::Count | Statistic::Rate => {
                 "; if a series appears only with its first event, initialise it to 0 or select the metric without labels"
             }

@@ -296,6 +296,7 @@ pub(super) fn threshold_cause(reason: Uncertainty) -> Option<ThresholdCause> {
         | Uncertainty::UncertainImpact
         | Uncertainty::TooFewResponses
         | Uncertainty::LateFirstEvent
+        | Uncertainty::ConfidenceInterval { .. }
         | Uncertainty::SearchPrecision => None,
     }
 }

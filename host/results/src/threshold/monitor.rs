@@ -5,8 +5,8 @@
 //!          → one tracker per threshold and target → a report of the window → `evaluate`
 //! ```
 //!
-//! A window is evaluated as a small report, so the rules for whole runs apply to it. Memory does not grow with the
-//! length of the run or of the window.
+//! A [`Target`] is the requests or workflows that have one value per window. A window is evaluated as a small report, so the rules
+//! for whole runs apply to it. Memory does not grow with the length of the run or of the window.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -109,16 +109,20 @@ impl MonitoredThreshold {
         }
     }
 
+    /// True if no window can decide the threshold, so that the whole run must stand in for one.
+    fn needs_whole_run(&self, report: &Report) -> bool {
+        if self.trackers.values().any(Tracker::has_only_ramp_up) {
+            // The whole run includes the ramp-up too, so only a pass is conclusive.
+            return self.spec.evaluate(&self.spec.scope(report)).decision == Decision::Pass;
+        }
+        !self.trackers.values().any(Tracker::has_full_window)
+    }
+
     /// Adds the worst windows of the loads to `results`, and their notes to the report.
     fn add_load_results(mut self, results: &mut Vec<Threshold>, report: &mut Report) {
         self.trackers.values_mut().for_each(Tracker::flush);
         let spec = &self.spec;
-        let uses_whole_run = match self.trackers.values().any(Tracker::has_only_ramp_up) {
-            // The whole run includes the ramp-up too, so only a pass is conclusive.
-            true => spec.evaluate(&spec.scope(report)).decision == Decision::Pass,
-            false => !self.trackers.values().any(Tracker::has_full_window),
-        };
-        if spec.options.window.is_some() && uses_whole_run {
+        if spec.options.window.is_some() && self.needs_whole_run(report) {
             let message = format!(
                 "threshold `{}` was evaluated on the whole run, because its requests did not fill a window",
                 spec.expression
@@ -138,7 +142,9 @@ impl MonitoredThreshold {
             // An iteration that never finished is in no window.
             if result.passed && spec.is_on_workflows() {
                 let whole_run = spec.evaluate(&spec.scope(report));
-                if whole_run.is_within_limit() && whole_run.decision != Decision::Pass {
+                let lacks_iterations =
+                    whole_run.is_within_limit() && whole_run.decision != Decision::Pass;
+                if lacks_iterations {
                     result = whole_run.to_threshold();
                 }
             }

@@ -436,6 +436,9 @@ impl<'a> Parser<'a> {
         position: usize,
     ) -> Result<(), ParseError> {
         let message = match (statistic, unit) {
+            (Statistic::Max, Unit::Bytes) => {
+                r#"a latency threshold requires a time unit; for peak memory, write `server_memory{when="max"}`"#
+            }
             (
                 Statistic::Quantile(_) | Statistic::Min | Statistic::Max | Statistic::Mean,
                 Unit::Plain | Unit::Ratio | Unit::Bytes,

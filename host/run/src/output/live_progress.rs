@@ -149,7 +149,10 @@ impl LiveView {
             (None, Some(duration)) => u64::try_from(duration.as_millis()).ok(),
             (None, None) => None,
         };
-        let bar = Bar::in_group(&self.bars, "{prefix} [{bar:30}] {percent:>3}% {msg}");
+        let bar = Bar::in_group(
+            &self.bars,
+            "{prefix} [{bar:30}] {percent:>3}%\n  {wide_msg}",
+        );
         if let Some(length) = length {
             bar.set_total(length);
         }
@@ -223,7 +226,7 @@ impl LiveView {
                     u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
                 };
                 bar.set_done(done);
-                bar.set_text(&text);
+                bar.set_text(text.trim_start());
             }
             None => self.print_message(&format!(
                 "{} {:>5.0}s  {text}  {} in flight",

@@ -7,7 +7,11 @@ mod exporter_thread;
 mod missing_reports;
 mod preflight;
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use anyhow::{Context as _, anyhow};
 use kperf_engine::phase_result::Interval;
@@ -198,6 +202,9 @@ pub struct Exporters {
     input_name: Option<String>,
     /// The command's own outputs that could not be written.
     failures: Vec<&'static str>,
+    /// The command's own files that were written.
+    written_paths: Vec<PathBuf>,
+    first_file: Option<PathBuf>,
     /// The printed warnings of the exporters about their configurations.
     pub config_warnings: Vec<String>,
 }
@@ -235,6 +242,13 @@ impl Exporters {
                 .flat_map(|output| &output.facts)
                 .find_map(|(key, name)| (key == INPUT_NAME_FACT).then(|| name.clone())),
             failures: Vec::new(),
+            written_paths: Vec::new(),
+            first_file: outputs.iter().find_map(|output| match &output.destination {
+                Destination::File(path) if !is_stream(path) && !is_job_summary(path) => {
+                    Some(path.clone())
+                }
+                _ => None,
+            }),
             config_warnings: Vec::new(),
         };
         if outputs.is_empty() {
@@ -287,6 +301,16 @@ impl Exporters {
         self.failures.push(output);
     }
 
+    /// Records a file that was written without an exporter.
+    pub fn add_written_path(&mut self, path: PathBuf) {
+        self.written_paths.push(path);
+    }
+
+    /// Returns the first destination that is a regular file.
+    pub fn first_file(&self) -> Option<&Path> {
+        self.first_file.as_deref()
+    }
+
     /// Passes the report to every exporter and waits for them to finish.
     pub fn finish(self, report: report::Report) -> ExportResult {
         self.finish_comparison(report, Vec::new())
@@ -306,7 +330,7 @@ impl Exporters {
         for output in &self.failures {
             add_failed_output(&mut report, output);
         }
-        let result = self
+        let mut result = self
             .thread
             .take()
             .map_or_else(ExportResult::default, |thread| {
@@ -316,6 +340,7 @@ impl Exporters {
                     |_| ExportResult::all_failed("the exporter thread panicked".to_owned());
                 thread.join().unwrap_or_else(panicked)
             });
+        result.written_paths.append(&mut self.written_paths);
         ExportResult {
             has_other_failure: !self.failures.is_empty(),
             ..result

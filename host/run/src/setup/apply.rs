@@ -17,7 +17,7 @@ use kperf_formats::missing_samples::is_built_in_group;
 use kperf_input::common_keys::Readiness;
 use kperf_process::exit_code::{Exit, ExitError};
 use serde_json::Value;
-use tokio::time::Instant;
+use tokio::{sync::OnceCell, time::Instant};
 
 use super::{
     EXISTING_OBJECT_HINT, Programs, Setup, Step,
@@ -353,6 +353,8 @@ async fn wait_until_ready(
 ) -> Result<(), ApiFailure> {
     let (version, kind) = (&template.first().api_version, &template.first().kind);
     let resource = session.resource(version, kind).await?;
+    let has_status = OnceCell::new();
+    let awaits_status = || has_status.get_or_init(|| is_custom_with_status(session, &resource));
     for index in 0..template.count {
         let manifest = template.render_for(&resource, index);
         let (namespace, name) = (
@@ -370,8 +372,12 @@ async fn wait_until_ready(
                 Err(failure) if failure.code == Code::NotFound && expires => break,
                 object => object?,
             };
-            let Err(reason) = readiness::check(readiness, &object) else {
-                break;
+            let reason = match readiness::check(readiness, &object) {
+                Err(reason) => reason,
+                Ok(()) if readiness::lacks_status(readiness, &object) && *awaits_status().await => {
+                    readiness::NO_STATUS.to_owned()
+                }
+                Ok(()) => break,
             };
             let job_failure = readiness::job_failure(&object).filter(|_| awaits_job);
             let is_late = started.elapsed() >= timeout;
@@ -395,6 +401,21 @@ async fn wait_until_ready(
         }
     }
     Ok(())
+}
+
+/// Returns true for a custom resource whose CRD has the subresource `status`.
+async fn is_custom_with_status(session: &Session, resource: &Resource) -> bool {
+    let group = &resource.group;
+    if !group.contains('.') || resource.subresources.iter().all(|name| name != "status") {
+        return false;
+    }
+    // Some groups below `k8s.io`, such as that of the Gateway API, consist of CRDs.
+    let crd = format!("{}.{group}", resource.plural);
+    !is_built_in_group(group)
+        || session
+            .get(CRD_API_VERSION, CRD_KIND, "", &crd)
+            .await
+            .is_ok()
 }
 
 /// Returns `; CAUSE` for an object that is not ready, or an empty string if the cause is unknown.

@@ -1,35 +1,76 @@
 //! Decides whether an object of the set-up is ready.
 
-use kperf_formats::json_pointer;
 use kperf_input::common_keys::Readiness;
-use kperf_variables::equal_values;
+use object_state::{Expected, State, Subject, Test, find_condition, is_truthy};
 use serde_json::Value;
+
+/// The reason for a custom resource that [`lacks_status`].
+pub(super) const NO_STATUS: &str = "no controller has written its status; start the controller earlier in `setup`, \
+    or remove `ready: true` from this entry if its kind never gets a status";
 
 /// Returns the reason why the object is not ready, as an error.
 pub(super) fn check(readiness: &Readiness, object: &Value) -> Result<(), String> {
     match readiness {
         Readiness::ByKind => check_reconciled(object).and_then(|()| check_by_kind(object)),
-        Readiness::Condition(name) => check_condition(object, name),
-        Readiness::Field { pointer, equals } => {
-            let found = json_pointer::lookup(object, &json_pointer::parse(pointer)?);
-            // The field's value is not printed, because it may be a secret.
-            match (found, equals) {
-                (None | Some(Value::Null), _) => Err(format!("{pointer} does not exist")),
-                (Some(found), Some(expected)) if !equal_values(expected).contains(found) => {
-                    Err(format!("{pointer} has another value"))
-                }
-                _ => Ok(()),
-            }
+        Readiness::State(state) => check_state(state, object),
+    }
+}
+
+/// Returns true if the object is ready only if its kind is built in, or has no status subresource.
+pub(super) fn lacks_status(readiness: &Readiness, object: &Value) -> bool {
+    *readiness == Readiness::ByKind && !has_written_status(object)
+}
+
+/// A CRD can fill the status with defaults. Only `managedFields` shows whether a client has written it.
+fn has_written_status(object: &Value) -> bool {
+    let managers = object["metadata"]["managedFields"].as_array();
+    let any_manager = |key: &str, value: &str| {
+        managers.is_some_and(|managers| managers.iter().any(|manager| manager[key] == value))
+    };
+    // A server that has not recorded the set-up's create, such as the simulator, does not record a status update either.
+    let records_updates = any_manager("operation", "Update");
+    is_truthy(&object["status"]) && (!records_updates || any_manager("subresource", "status"))
+}
+
+fn check_state(state: &State, object: &Value) -> Result<(), String> {
+    let is_met = |test: &Test| test.is_met(test.input(object));
+    if state.holds(&is_met) {
+        return Ok(());
+    }
+    let unmet = state.deciding_tests(&is_met).into_iter();
+    Err(Vec::from_iter(unmet.map(|test| explain(test, object))).join("; "))
+}
+
+/// Explains why a test is not met. A field's value is not printed, because it may be a secret.
+fn explain(test: &Test, object: &Value) -> String {
+    match (&test.subject, &test.expected) {
+        (Subject::Condition(name), expected) => {
+            let problem = match expected {
+                Expected::Status(status) => format!("is not {status}"),
+                Expected::Absent => "exists".to_owned(),
+                _ => "does not exist".to_owned(),
+            };
+            let details = details(condition(object, name));
+            format!("the condition {name} {problem}{details}")
         }
+        (Subject::Field(path), _) if test.input(object).is_null() => {
+            format!("{path} does not exist")
+        }
+        (Subject::Field(path), Expected::Absent) => format!("{path} exists"),
+        (Subject::Field(path), Expected::Truthy) => format!("{path} is false or empty"),
+        (Subject::Field(path), _) => format!("{path} has another value"),
     }
 }
 
 /// Returns whether a Job must complete to be ready.
 pub(super) fn awaits_completion(readiness: &Readiness) -> bool {
+    let is_completion = |test: &Test| {
+        matches!(&test.subject, Subject::Condition(name) if name.eq_ignore_ascii_case("Complete"))
+            && test.expected == Expected::Status("True")
+    };
     match readiness {
         Readiness::ByKind => true,
-        Readiness::Condition(name) => name == "Complete",
-        Readiness::Field { .. } => false,
+        Readiness::State(state) => !state.holds(&|test| !is_completion(test)),
     }
 }
 
@@ -128,11 +169,5 @@ fn details(condition: &Value) -> String {
 
 /// Returns null if the object has no condition of this type.
 pub(super) fn condition<'a>(object: &'a Value, name: &str) -> &'a Value {
-    let mut conditions = object["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    conditions
-        .find(|condition| condition["type"] == name)
-        .unwrap_or(&Value::Null)
+    find_condition(&object["status"]["conditions"], name)
 }

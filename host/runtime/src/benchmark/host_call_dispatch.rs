@@ -94,6 +94,12 @@ impl<T> Fallback for Vec<T> {
     }
 }
 
+impl<T> Fallback for Option<T> {
+    fn fallback(_: impl FnOnce() -> Failure) -> Self {
+        None
+    }
+}
+
 impl Fallback for u64 {
     fn fallback(_: impl FnOnce() -> Failure) -> Self {
         0

@@ -5,8 +5,9 @@ use wasmtime_wasi::async_trait;
 
 pub use crate::bindings_v0_1::kperf::benchmark::tracking::{
     BoundedLatency, Check, Creations, Latency, LatencySample, LatencySamples, LatencyThreshold,
-    Milestone, MilestoneCount, ObjectEvent, ObjectLatency, ObjectRecord, ObjectWrites, Stamp,
-    Statistic, ThresholdResult, Timestamp, Tracked, TrackerCounts, TrackerOptions, WriteTiming,
+    Milestone, MilestoneCount, NamedLatency, ObjectEvent, ObjectLatency, ObjectRecord,
+    ObjectResult, ObjectWrites, Stamp, Statistic, ThresholdResult, Timestamp, Tracked,
+    TrackerCounts, TrackerOptions, WriteTiming,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::tracking, host_call_failure::Failure,
@@ -17,6 +18,7 @@ host_functions! {
     TrackingHost for tracking {
         report_latencies(name: String, labels: Vec<Label>, samples: LatencySamples) -> Latency;
         report_latencies_by_arrival(name: String, labels: Vec<Label>, samples: LatencySamples, arrivals_ns: Vec<u64>) -> Latency;
+        report_object_results(objects: Vec<ObjectResult>) -> ();
         evaluate_latencies(samples: LatencySamples, thresholds: Vec<LatencyThreshold>) -> Vec<ThresholdResult>;
     }
     also {
@@ -53,6 +55,7 @@ pub trait TrackerHandle: Send + Sync {
         planned: u64,
     ) -> Result<(), Failure>;
     fn report_objects(&self);
+    fn report_results(&self, labels: Vec<Label>, goal: String);
     fn stop(&self);
 }
 
@@ -79,6 +82,7 @@ impl tracking::HostTracker for Guest {
         report_latency(name: String, labels: Vec<Label>, from: String, to: String, clock: String) -> Result<Latency, Failure>;
         monitor_latency(name: String, part: Option<String>, request: String, milestone: String, planned: u64) -> Result<(), Failure>;
         report_objects() -> ();
+        report_results(labels: Vec<Label>, goal: String) -> ();
         stop() -> ();
     });
 }

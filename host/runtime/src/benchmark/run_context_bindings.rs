@@ -8,7 +8,7 @@ use wasmtime_wasi::async_trait;
 use super::OpenReading;
 pub use crate::bindings_v0_1::kperf::benchmark::run::{
     ComponentTime, Diagnosis, DiagnosisFinding, Evaluation, LoadImpact, ProgramEnd, RequestStats,
-    RunThreshold, Second, SetupSummary, ThresholdStatus,
+    Restart, RunThreshold, Second, SetupSummary, ThresholdStatus,
 };
 use crate::{
     Label, bindings_v0_1::kperf::benchmark::run, host_call_failure::Failure, instance_state::Guest,
@@ -23,6 +23,7 @@ host_functions! {
         start_setup() -> ();
         start_measurement() -> ();
         start_cleanup() -> ();
+        planned_restart() -> Option<Restart>;
         validate_command(command: Vec<String>, expand: bool) -> Result<(), Failure>;
         sleep(ms: u64) -> Result<(), Failure>;
         sleep_unless_stalled(ms: u64) -> Result<(), Failure>;

@@ -11,7 +11,7 @@ pub const SUPPORTED_PACKAGES: [(&str, &str); 5] = [
     ("kperf:core", "0.1.0"),
     ("kperf:workload", "0.1.1"),
     ("kperf:report", "0.1.0"),
-    ("kperf:benchmark", "0.1.8"),
+    ("kperf:benchmark", "0.1.9"),
     ("kperf:tool", "0.1.0"),
 ];
 

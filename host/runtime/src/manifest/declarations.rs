@@ -191,11 +191,9 @@ impl Declarations {
         }
     }
 
-    /// Returns the configuration key that a declared result needs, if any.
+    /// Returns the configuration key that a result needs, if any.
     #[must_use]
     pub fn required_key(&self, result: &str) -> Option<&str> {
-        let mut results = self.results.iter();
-        results.find(|pattern| Self::matches_result(pattern, result))?;
         let mut entries = self.result_keys.iter();
         let (_, key) = entries.find(|(pattern, _)| Self::matches_result(pattern, result))?;
         Some(key)

@@ -189,6 +189,10 @@ fn plan_deletion(
     }
     let deadline = jiff::Timestamp::now()
         + std::time::Duration::from_secs(u64::try_from(grace).unwrap_or(0).min(MAX_GRACE_SECONDS));
+    // A controller that filters its watch events by generation must see the start of a deletion.
+    if !terminating && let Some(generation) = value["metadata"]["generation"].as_u64() {
+        value["metadata"]["generation"] = json!(generation + 1);
+    }
     value["metadata"]["deletionTimestamp"] = json!(rfc3339(deadline));
     value["metadata"]["deletionGracePeriodSeconds"] = json!(grace);
     Change::Replace(value)

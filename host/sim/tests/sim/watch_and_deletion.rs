@@ -167,6 +167,11 @@ async fn namespace_deletion_removes_its_objects() {
         .await;
     assert_eq!(events.next().await.unwrap().0, "ADDED");
     let mut writer = Client::new(&sim).await;
+    // The finalizer keeps the namespace until the late create has arrived.
+    let held = json!({"metadata": {"name": "held", "finalizers": ["example.com/x"]}});
+    writer
+        .post("/api/v1/namespaces/ns-0/configmaps", &held)
+        .await;
     let terminating = writer.delete("/api/v1/namespaces/ns-0").await.json();
     assert_eq!(terminating["status"]["phase"], "Terminating");
     assert_eq!(events.next().await.unwrap().0, "MODIFIED");
@@ -177,6 +182,13 @@ async fn namespace_deletion_removes_its_objects() {
         )
         .await;
     assert_eq!(late.code, 403);
+    writer
+        .patch(
+            "/api/v1/namespaces/ns-0/configmaps/held",
+            "application/merge-patch+json",
+            r#"{"metadata":{"finalizers":null}}"#,
+        )
+        .await;
     assert_eq!(events.next().await.unwrap().0, "DELETED");
     assert_eq!(
         writer.get("/api/v1/namespaces/ns-0/pods").await.json()["items"],

@@ -6,22 +6,25 @@ use kperf_process::exit_code::Exit;
 use super::list_item;
 
 /// The top-level commands by purpose, in the order of the help page. Every command belongs to exactly one group.
-pub const GROUPS: [(&str, &[&str]); 6] = [
-    (
-        "Run tests",
-        &["check", "run", "search", "runnergroup", "net"],
-    ),
+pub const GROUPS: [(&str, &[&str]); 5] = [
+    ("Run tests", &["check", "run", "search", "net", "cleanup"]),
     (
         "Analyse results",
         &["report", "compare", "merge", "audit", "top"],
     ),
-    (
-        "Prepare and clean up a cluster",
-        &["data", "virtualcluster", "warmup", "cleanup"],
-    ),
     ("Develop tests", &["new", "validate", "sim", "plugin"]),
-    ("Run kperf workloads", &["bench", "runner"]),
     ("Shell and help", &["completions", "man", HELP_COMMAND]),
+    (
+        "kperf-compatible commands",
+        &[
+            "runner",
+            "runnergroup",
+            "bench",
+            "data",
+            "warmup",
+            "virtualcluster",
+        ],
+    ),
 ];
 
 /// Clap adds this subcommand only when it builds the command.

@@ -22,7 +22,7 @@ pub struct TaskProgress {
 impl TaskProgress {
     /// `main_metric` is the metric to print for each task.
     pub fn new(live: &LiveView, main_metric: &str) -> Self {
-        let bar = || Bar::new("[{bar:30}] {pos}/{len} {elapsed} (ETA {eta}) {msg}");
+        let bar = || Bar::new("[{bar:10}] {pos}/{len} {elapsed} (ETA {eta}) {wide_msg}");
         Self {
             bar: (!live.is_plain()).then(bar),
             main_metric: main_metric.to_owned(),

@@ -3,21 +3,23 @@
 //! A *component* is a program, such as etcd, whose CPU, memory and metrics are scraped. A period may belong to a *part*, a
 //! named section of the benchmark. *Single requests* are those of the plugin outside its loads and bulk operations.
 
+mod local_listener;
 mod plugin_component;
 
 use std::{
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use kperf_cluster::observe::ComponentSpec;
 use kperf_engine::{StopSignal, config::Target};
 use kperf_monitoring::{
-    observe::{Observed, Observer, Period, Work},
+    observe::{CostSources, Observed, Observer, Period, ScrapePause, ScrapeRegistry, Work},
     server_metrics::request_labels::SeriesClasses,
 };
 use kperf_process::shutdown::Shutdown;
 use kperf_report::{Finding, Severity};
+use kperf_results::local_processes::alias_key;
 use kperf_run::Run;
 use kperf_runtime::{
     Failure, async_trait,
@@ -26,17 +28,19 @@ use kperf_runtime::{
 };
 use parking_lot::Mutex;
 use run_result::time_series::DOCUMENT_NAME;
+use serde_json::Value;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     time::timeout,
 };
 
-use self::plugin_component::ComponentResolver;
+use self::plugin_component::{ComponentResolver, CostMode, ResolvedEntry};
 use super::{
     api_server_monitoring::{acquire_handle_permit, to_measures},
     call_failure::unless_stopped,
     measured_work::WorkTracker,
     plugin_thresholds::PluginThresholds,
+    result_recorder::Recorder,
     run_namespace::RunSetup,
     shared::Shared,
 };
@@ -51,7 +55,16 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 enum Components {
     None,
     User(Arc<kperf_run::Observation>),
-    Plugin(Box<Target>, Vec<ComponentSpec>, Shutdown),
+    Plugin(Box<PluginComponent>),
+}
+
+struct PluginComponent {
+    target: Target,
+    entry: ResolvedEntry,
+    costs: CostSources,
+    shutdown: Shutdown,
+    /// Held during an idle period.
+    pauses: Vec<ScrapePause>,
 }
 
 struct PluginObserver {
@@ -77,6 +90,9 @@ pub(super) struct Observers {
     is_dry_run: bool,
     target: Target,
     observation: Option<Arc<kperf_run::Observation>>,
+    scrapes: ScrapeRegistry,
+    /// The requests of the controller of an operator file.
+    audit_log: Option<PathBuf>,
     thresholds: PluginThresholds,
     classes: Arc<SeriesClasses>,
     stop: StopSignal,
@@ -85,6 +101,9 @@ pub(super) struct Observers {
 
 impl Observers {
     pub(super) fn new(run: &Run, shared: &Shared, setup: &Arc<RunSetup>) -> Self {
+        // No grant covers reading the audit log, or pausing the scrapes of the user's components.
+        let is_trusted = shared.benchmark.plugin.is_trusted();
+        let control_plane = run.target.control_plane().filter(|_| is_trusted);
         Self {
             work: Arc::clone(&shared.work),
             permits: Arc::new(Semaphore::new(MAX_OBSERVERS)),
@@ -92,6 +111,11 @@ impl Observers {
             is_dry_run: shared.benchmark.is_dry_run(),
             target: run.target.server.clone(),
             observation: shared.observation.clone(),
+            scrapes: (shared.observation.as_ref())
+                .filter(|_| is_trusted)
+                .map(|observation| observation.observer.scrapes().clone())
+                .unwrap_or_default(),
+            audit_log: control_plane.and_then(|plane| plane.audit_log()),
             thresholds: shared.thresholds.clone(),
             classes: Arc::clone(&run.classes),
             stop: shared.session.stop().clone(),
@@ -101,11 +125,19 @@ impl Observers {
 
     pub(super) fn create(&self, entry: Option<&str>) -> Result<OpenObserver, Failure> {
         let permit = acquire_handle_permit(&self.permits, MAX_OBSERVERS, "observers")?;
-        let specs = entry.map(|entry| self.resolver.resolve(entry));
-        let components = match (specs.transpose()?, &self.observation) {
-            (Some(specs), _) if !self.is_dry_run => {
-                Components::Plugin(Box::new(self.target.clone()), specs, self.shutdown.clone())
-            }
+        let entry = entry.map(|entry| self.resolver.resolve(entry));
+        let components = match (entry.transpose()?, &self.observation) {
+            (Some(entry), _) if !self.is_dry_run => Components::Plugin(Box::new(PluginComponent {
+                target: self.target.clone(),
+                costs: CostSources {
+                    scrapes: self.scrapes.clone(),
+                    reports_scrapes: entry.costs.is_some(),
+                    audit_log: entry.costs.and(self.audit_log.clone()),
+                },
+                entry,
+                shutdown: self.shutdown.clone(),
+                pauses: Vec::new(),
+            })),
             (None, Some(observation)) => Components::User(Arc::clone(observation)),
             _ => Components::None,
         };
@@ -125,8 +157,18 @@ impl Observers {
 }
 
 impl Components {
-    async fn open(&self, is_part: bool) -> Result<Option<Period>, Failure> {
-        let (target, specs, shutdown) = match self {
+    fn deducts_scrapes(&self) -> bool {
+        matches!(self, Self::Plugin(component) if component.entry.costs == Some(CostMode::Work))
+    }
+
+    fn resume_scrapes(&mut self) {
+        if let Self::Plugin(component) = self {
+            component.pauses.clear();
+        }
+    }
+
+    async fn open(&mut self, is_part: bool) -> Result<Option<Period>, Failure> {
+        let component = match self {
             Self::None => return Ok(None),
             Self::User(observation) if is_part => {
                 let period = observation.observer.start_period(Instant::now());
@@ -135,10 +177,14 @@ impl Components {
                 return Ok(Some(period));
             }
             Self::User(observation) => return Ok(Some(observation.observer.open().await)),
-            Self::Plugin(target, specs, shutdown) => (target, specs, shutdown),
+            Self::Plugin(component) => component,
         };
-        let observer = Observer::start(target, specs, shutdown)
-            .map_err(|error| failure("failed", format!("{error:#}")))?;
+        let (specs, costs) = (&component.entry.specs, &component.costs);
+        let observer =
+            Observer::start_with_costs(&component.target, specs, &component.shutdown, costs)
+                .map_err(|error| failure("failed", format!("{error:#}")))?;
+        let pauses =
+            (component.entry.costs == Some(CostMode::Idle)).then(|| observer.pause_scrapes());
         let deadline = Instant::now() + BASELINE_TIMEOUT;
         // `first` stays open, so it also receives the readings of each retry.
         let first = observer.open().await;
@@ -150,13 +196,41 @@ impl Components {
             tokio::time::sleep(RETRY_DELAY).await;
             retry = Some(observer.open().await);
         }
+        component.pauses = pauses.unwrap_or_default();
         Ok(Some(retry.unwrap_or(first)))
+    }
+}
+
+/// Uses the series of the objects that the plugin has reported so far.
+fn report_growth(observed: &mut Observed, recorder: &Recorder) {
+    let (metrics, warnings) = observed.take_growth(&recorder.timeline());
+    for metric in metrics {
+        recorder.add_metric(metric.name, metric.value, metric.unit, metric.labels);
+    }
+    for warning in warnings {
+        recorder.add_finding(Severity::Warning, &warning.code, warning.message);
     }
 }
 
 fn no_data_reason(period: &Period) -> String {
     let findings = period.results_so_far(Work::default()).findings;
     Vec::from_iter(findings.into_iter().map(|finding| finding.message)).join("; ")
+}
+
+impl PluginObserver {
+    /// Call this once the component has responded, because a started program opens its port only then.
+    fn record_aliases(&self) {
+        let Components::Plugin(component) = &self.components else {
+            return;
+        };
+        let thresholds = &self.thresholds;
+        for spec in &component.entry.specs {
+            if let Some(process) = local_listener::find(spec, &thresholds.planned.components) {
+                let process = Value::from(process).to_string();
+                thresholds.recorder.set_fact(alias_key(&spec.name), process);
+            }
+        }
+    }
 }
 
 #[async_trait]
@@ -166,6 +240,7 @@ impl ObserverHandle for PluginObserver {
         self.part.clone_from(&part);
         let opening = self.components.open(part.is_some());
         if let Some(period) = unless_stopped(&self.stop, opening).await? {
+            self.record_aliases();
             let (thresholds, start) = (self.thresholds.live.clone(), Instant::now());
             period.on_round(move |metrics| {
                 let _ = thresholds.observe_components(metrics, part.as_deref(), start.elapsed());
@@ -204,14 +279,24 @@ impl ObserverHandle for PluginObserver {
                 work.objects += end.objects - start.objects;
             }
             work.objects = objects.unwrap_or(work.objects);
-            let results =
-                unless_stopped(&self.stop, async { Ok(period.results(work).await) }).await;
+            let deducts_scrapes = self.components.deducts_scrapes();
+            let results = async {
+                if deducts_scrapes {
+                    period.deduct_scrapes().await;
+                }
+                Ok(period.results(work).await)
+            };
+            let results = unless_stopped(&self.stop, results).await;
             observed = results.unwrap_or_else(|_| period.results_so_far(work));
             if matches!(self.components, Components::Plugin(..)) {
                 let timeline = serde_json::to_string(&observed.timeline).unwrap_or_default();
                 recorder.add_document(DOCUMENT_NAME.to_owned(), [], timeline);
+                if self.part.is_none() {
+                    report_growth(&mut observed, recorder);
+                }
             }
         }
+        self.components.resume_scrapes();
         let is_note = |finding: &mut Finding| finding.severity == Severity::Info.as_str();
         for note in observed.findings.extract_if(.., is_note) {
             // The run reports the notes about the user's components.

@@ -75,12 +75,10 @@ pub(super) fn run(
     let planner = Planner::new(&job, &workload.benchmark, &id)?;
     let is_preview = workload.benchmark.mode == Mode::Preview;
 
-    // A dry run has no samples to evaluate.
     let job = Job {
         id: Some(id),
         previews_control_plane: job.target.control_plane().is_some(),
         target: targets.choice,
-        thresholds: Vec::new(),
         server: ServerMetrics::Off,
         ..job
     };

@@ -1,6 +1,6 @@
 //! The benchmark's part of each stage of a run.
 
-use std::{sync::Arc, time::Duration};
+use std::{future::pending, sync::Arc, time::Duration};
 
 use kperf_cluster::{access::load_objects::LoadObjects, run_preview::Intents};
 use kperf_input::plugins::Plugins;
@@ -12,6 +12,7 @@ use kperf_run::{
     job::{Job, Mode},
     output::live_progress::LiveView,
     preview::DryRun,
+    setup::Restart,
     target::RunTarget,
 };
 
@@ -22,7 +23,7 @@ use super::{
     kperf_bench_output::CoreCounts,
     plugin_execution::{self, PluginOutcome},
     result_recorder::RunInfo,
-    retry_report,
+    retry_report::{self, WebhookOutage},
 };
 use crate::load::required_grants;
 
@@ -57,8 +58,11 @@ impl Workload for BenchmarkWorkload {
     fn open(self, run: &Run, live: &LiveView) -> Result<Self::Measurement, ExitError> {
         let host = Host::new(run, self.benchmark, self.plugins, live)?;
         print_start(run, &host.shared.benchmark, live);
+        let webhook_server = run.programs.restart().and_then(Restart::webhook_server);
         Ok(BenchmarkMeasurement {
             host: Arc::new(host),
+            webhook_outage: webhook_server
+                .map(|(program, restart)| WebhookOutage::new(program, restart)),
             cores: None,
             ended: None,
             has_passed: false,
@@ -67,14 +71,13 @@ impl Workload for BenchmarkWorkload {
 }
 
 fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
+    // A validation is no run, and contacts no cluster.
+    if benchmark.mode == Mode::Validate {
+        return;
+    }
     let (id, name) = (&run.id, &benchmark.plugin.manifest().name);
     live.print_message(&format!("run {id}: {name}"));
-    // A validation contacts no cluster.
-    if let Some(granted) = run
-        .granted
-        .as_ref()
-        .filter(|_| benchmark.mode != Mode::Validate)
-    {
+    if let Some(granted) = &run.granted {
         let message = format!("run {id}: the plugin has these grants: {granted}");
         match benchmark.plugin.is_trusted() {
             true => tracing::debug!("{message}"),
@@ -85,6 +88,7 @@ fn print_start(run: &Run, benchmark: &Benchmark, live: &LiveView) {
 
 pub(super) struct BenchmarkMeasurement {
     host: Arc<Host>,
+    webhook_outage: Option<WebhookOutage>,
     /// Only the kperf result reports them.
     cores: Option<CoreCounts>,
     /// How the plugin has ended, and when.
@@ -124,10 +128,24 @@ impl Measurement for BenchmarkMeasurement {
         if !host.setup.is_deferred() {
             runtime.block_on(host.shared.work.open_period(Opening::Now));
         }
-        let outcome = runtime.block_on(plugin_execution::run_plugin(host, run));
+        let follow_outage = async {
+            if let Some(outage) = &mut self.webhook_outage {
+                outage.follow(host.shared.session.retries()).await;
+            }
+            pending().await
+        };
+        let outcome = runtime.block_on(async {
+            tokio::select! {
+                outcome = plugin_execution::run_plugin(host, run) => outcome,
+                never = follow_outage => never,
+            }
+        });
         host.loads.stop(runtime);
         run.job.cleanup.keep |= host.shared.keeps_objects();
         if let Some(error) = host.setup.take_error() {
+            return Err(error);
+        }
+        if let Some(error) = outcome.to_dry_run_error(&host.shared.benchmark) {
             return Err(error);
         }
         self.ended = Some((outcome, run.epoch.elapsed()));
@@ -158,7 +176,8 @@ impl Measurement for BenchmarkMeasurement {
             .shared
             .recorder
             .take(elapsed, outcome.report(&host.shared));
-        retry_report::report(&host.shared.session.retries().by_class(), &mut results);
+        let retries = host.shared.session.retries();
+        retry_report::report(retries, self.webhook_outage.as_ref(), &mut results);
         let missing_grants = host.shared.session.gate().missing_grants();
         // Built-in plugins declare their reads in namespaces that a dry run cannot create, and so does not own.
         if !(benchmark.plugin.is_trusted() && benchmark.is_dry_run()) {
@@ -169,7 +188,12 @@ impl Measurement for BenchmarkMeasurement {
         let facts = run_facts(run, host, &run_info);
         let mut report = report_builder::build(&facts, &phases, results);
         host.shared.thresholds.planned.describe_metrics(&mut report);
-        run.add_threshold_data(&mut report, &phases);
+        if benchmark.is_dry_run() {
+            // The plugin has checked the thresholds, but there are no samples to evaluate.
+            run.job.thresholds.clear();
+        } else {
+            run.add_threshold_data(&mut report, &phases);
+        }
         run.add_target_to_runner_advice(&mut report);
         let lacks_consent = !outcome.is_pass() && host.shared.session.has_denied_foreign_change();
         let mut exit = if outcome.is_invalid_config() || lacks_consent {
@@ -177,6 +201,14 @@ impl Measurement for BenchmarkMeasurement {
         } else {
             Exit::Success
         };
+        if let Some(file) = &host.shared.raw_objects {
+            exit = exit.combine(file.finish(run));
+            if file.is_empty() && outcome.is_pass() && !host.loads.has_started_any() {
+                live.warn(
+                    "--raw-data has no effect: this benchmark sent no load and reported no objects",
+                );
+            }
+        }
         if let Some((kperf, cores)) = benchmark.kperf.as_ref().zip(self.cores.take()) {
             if !kperf.raw_data {
                 // Only the kperf result needs the raw exchanges, because it lists every error.

@@ -30,11 +30,12 @@ use kperf_run::{LiveThresholds, Run};
 use kperf_runtime::{
     Failure, Label,
     benchmark::{
-        Latency, LatencySamples, LatencyThreshold, OpenLatencyRecorder, ThresholdResult,
-        TrackerHandle, TrackerOptions,
+        Latency, LatencySamples, LatencyThreshold, ObjectResult, OpenLatencyRecorder,
+        ThresholdResult, TrackerHandle, TrackerOptions,
     },
     failure,
 };
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use self::{latency::TrackingPeriod, latency_monitor::LatencyMonitors};
@@ -44,6 +45,7 @@ use super::{
     cluster_operations::{to_api_scope, to_selection},
     object_latencies::{LatencyReporter, ObjectLatencies},
     progress::ProgressDisplay,
+    raw_object_file::RawObjectFile,
     result_recorder::Recorder,
     shared::Shared,
     stalled_waits::{StalledWaits, TICK},
@@ -65,6 +67,7 @@ pub(super) struct Tracking {
     stalls: Arc<StalledWaits>,
     guard: Arc<ChangeGuard>,
     latencies: LatencyReporter,
+    raw_objects: Option<Arc<RawObjectFile>>,
     thresholds: LiveThresholds,
     target: Target,
     track_options: TrackOptions,
@@ -87,6 +90,7 @@ impl Tracking {
                 run.thresholds.clone(),
                 run.start,
             ),
+            raw_objects: shared.raw_objects.clone(),
             thresholds: run.thresholds.clone(),
             target: run.target.server.clone(),
             track_options: TrackOptions::default(),
@@ -120,6 +124,13 @@ impl Tracking {
         labels: Vec<Label>,
     ) -> Result<OpenLatencyRecorder, Failure> {
         Ok(Box::new(self.latencies.start(name, labels)?))
+    }
+
+    pub(super) async fn report_object_results(&self, objects: Vec<ObjectResult>) {
+        self.recorder.add_object_results(&objects, self.start);
+        if let Some(file) = &self.raw_objects {
+            file.append(&objects);
+        }
     }
 
     pub(super) async fn evaluate_latencies(
@@ -173,6 +184,7 @@ impl Tracking {
             named,
             listed_ns,
             latencies: self.latencies.clone(),
+            raw_objects: Mutex::new(self.raw_objects.clone()),
             resource,
             selection,
             stalls: Arc::clone(&self.stalls),
@@ -406,6 +418,8 @@ struct PluginTracker {
     /// When the initial list was requested.
     listed_ns: u64,
     latencies: LatencyReporter,
+    /// `None` without `--raw-data`, and once the objects are in the file.
+    raw_objects: Mutex<Option<Arc<RawObjectFile>>>,
     resource: Arc<Resource>,
     selection: Arc<Selection>,
     stalls: Arc<StalledWaits>,

@@ -5,12 +5,19 @@ use std::{
     time::{Duration, UNIX_EPOCH},
 };
 
+use anyhow::anyhow;
 use kperf_cluster::access::grant::Grant;
-use kperf_engine::{StopSignal, phase_result::EndReason, request::SourceError};
-use kperf_formats::report_names::KEEP_LABEL;
+use kperf_engine::{
+    StopSignal,
+    phase_result::EndReason,
+    request::{SourceError, redaction::redact_output},
+};
+use kperf_formats::report_names::{KEEP_LABEL, LOCAL_CONTROL_PLANE_LABEL};
+use kperf_input::profile::{Problem, ProfileError};
+use kperf_process::exit_code::{Exit, ExitError};
 use kperf_report::{ConditionKind, CriterionStatus, Severity};
 use kperf_results::{facts::record_plugin_error, names::code};
-use kperf_run::Run;
+use kperf_run::{Run, job::Mode};
 use kperf_runtime::{
     PluginError,
     benchmark::{BenchmarkHost, RunContext, Verdict},
@@ -95,6 +102,9 @@ pub(super) fn run_context(run: &Run, benchmark: &Benchmark) -> RunContext {
     if run.job.cleanup.keep {
         labels.push((KEEP_LABEL.to_owned(), true.to_string()));
     }
+    if run.target.control_plane().is_some() {
+        labels.push((LOCAL_CONTROL_PLANE_LABEL.to_owned(), true.to_string()));
+    }
     if benchmark.is_lenient {
         labels.push((LENIENT_LABEL.to_owned(), true.to_string()));
     }
@@ -137,8 +147,8 @@ async fn wait_for_plugin(
     PluginOutcome::Interrupted
 }
 
-/// Returns `FILE:LINE:COLUMN` of the configuration key that an error names.
-fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String> {
+/// Returns the line and the column of the configuration key that an error names.
+fn config_position(error: &PluginError, benchmark: &Benchmark) -> Option<(usize, usize)> {
     let key = error
         .details()
         .config_key
@@ -150,9 +160,27 @@ fn config_location(error: &PluginError, benchmark: &Benchmark) -> Option<String>
     if benchmark.config.pointer(&pointer).is_some() && document.position(key).is_none() {
         return None;
     }
-    let problem = document.problem(key, "");
-    let (line, column) = problem.position?;
-    Some(format!("{}:{line}:{column}", problem.file?.display()))
+    document.problem(key, "").position
+}
+
+/// Returns the error as a problem of the user's file, if the error concerns that file.
+fn to_file_problem(error: &PluginError, benchmark: &Benchmark) -> Option<Problem> {
+    let details = error.details();
+    let position = config_position(error, benchmark);
+    let text = details
+        .config_problem()
+        .or_else(|| position.map(|_| error.to_string()))?;
+    let key = details.config_key.as_deref().unwrap_or_default();
+    let (path, message) = match text.strip_prefix(&format!("{key}: ")) {
+        Some(message) => (key, message),
+        None => ("", text.as_str()),
+    };
+    Some(Problem {
+        file: Some(benchmark.input_file.clone()?),
+        position,
+        path: path.to_owned(),
+        message: redact_output(message),
+    })
 }
 
 /// Returns whether the plugin passed on the failure of a request that the server denied or did not authenticate.
@@ -172,9 +200,8 @@ pub(super) fn describe_error(error: &PluginError, benchmark: &Benchmark) -> Stri
             None => format!("{}: {message}", details.plugin),
         };
     }
-    match (config_location(error, benchmark), details.config_problem()) {
-        (Some(location), Some(problem)) => format!("{location}: {problem}"),
-        (Some(location), None) => format!("{location}: {error}"),
+    match (to_file_problem(error, benchmark), details.config_problem()) {
+        (Some(problem), _) => problem.to_string(),
         (None, Some(problem)) => format!("plugin {}: {problem}", details.plugin),
         (None, None) => error.to_string(),
     }
@@ -201,6 +228,31 @@ impl PluginOutcome {
     pub(super) fn is_invalid_config(&self) -> bool {
         matches!(self, Self::Failed(error)
             if error.details().plugin_code.as_deref() == Some("invalid-config"))
+    }
+
+    /// Returns the error that replaces the summary of a dry run: a rejected configuration, or any failure of a validation.
+    pub(super) fn to_dry_run_error(&self, benchmark: &Benchmark) -> Option<ExitError> {
+        let is_validation = benchmark.mode == Mode::Validate;
+        let with_message =
+            |exit: Exit, message: &str| exit.with_error(anyhow!(redact_output(message)));
+        match self {
+            Self::Failed(error) if benchmark.is_dry_run() && self.is_invalid_config() => {
+                Some(match to_file_problem(error, benchmark) {
+                    Some(problem) => Exit::Usage.with_error(ProfileError::from(problem)),
+                    None => with_message(Exit::Usage, &describe_error(error, benchmark)),
+                })
+            }
+            Self::Failed(error) if is_validation => Some(with_message(
+                Exit::Plugin,
+                &describe_error(error, benchmark),
+            )),
+            Self::Returned(verdict) if is_validation && !verdict.passed => {
+                let name = &benchmark.plugin.manifest().name;
+                let message = format!("{name} failed: {}", kperf_text::line(&verdict.message));
+                Some(with_message(Exit::NotPassed, &message))
+            }
+            _ => None,
+        }
     }
 
     /// Adds the facts and findings of this outcome to the report.

@@ -193,7 +193,10 @@ impl Bars {
     fn new() -> Self {
         let multi_progress = MultiProgress::new();
         Self {
-            step: Bar::in_group(&multi_progress, "benchmark: {msg} [{bar:30}] {pos}/{len}"),
+            step: Bar::in_group(
+                &multi_progress,
+                "benchmark [{bar:10}] {pos}/{len} {wide_msg}",
+            ),
             multi_progress,
             trackers: Mutex::default(),
         }
@@ -201,10 +204,7 @@ impl Bars {
 
     fn draw(&self, state: &mut ProgressState) {
         for message in state.messages.drain(..) {
-            // Ignore errors: the terminal may be closed.
-            self.multi_progress
-                .println(terminal::format_message(&message))
-                .ok();
+            self.step.print_message(&message);
         }
         self.step.set_total(state.total);
         self.step.set_done(state.done());
@@ -217,7 +217,10 @@ impl Bars {
             }
         }
         while bars.len() < trackers.len() {
-            bars.push(Bar::in_group(&self.multi_progress, "  {prefix}: {msg}"));
+            bars.push(Bar::in_group(
+                &self.multi_progress,
+                "  {prefix}: {wide_msg}",
+            ));
         }
         for (bar, tracker) in bars.iter().zip(trackers) {
             bar.set_name(tracker.name());

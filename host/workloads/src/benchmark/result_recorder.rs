@@ -4,6 +4,7 @@
 mod distributions;
 mod phases;
 mod run_info;
+mod slowest_objects;
 mod thresholds;
 
 use std::{collections::BTreeSet, sync::Arc, sync::atomic::AtomicBool, time::Duration};
@@ -18,9 +19,10 @@ use kperf_results::{
 };
 use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
-use run_result::latency_by_arrival::LatencyByArrival;
+use run_result::{latency_by_arrival::LatencyByArrival, time_series::Timeline};
 
 pub(super) use self::run_info::{LoadInfo, RunInfo, RunnerGroupInfo, fact_name};
+use self::slowest_objects::SlowestObjects;
 use super::pause_detector::PauseDetector;
 
 /// Applies separately to metrics, distributions, findings and phases.
@@ -76,6 +78,7 @@ struct RecorderState {
     next_subject: Option<String>,
     missing_samples: Vec<MissingSamples>,
     latencies_by_arrival: Vec<LatencyByArrival>,
+    slowest_objects: SlowestObjects,
     /// The subjects of the plugin's own thresholds that it has not evaluated yet.
     pending_thresholds: BTreeSet<String>,
     /// The message of the first of the plugin's own thresholds that has failed.
@@ -190,6 +193,15 @@ impl Recorder {
         }
     }
 
+    pub(crate) fn timeline(&self) -> Timeline {
+        let state = self.state.lock();
+        let mut timeline = Timeline::default();
+        for part in (state.results.documents.iter()).filter_map(Timeline::from_document) {
+            timeline.append(part);
+        }
+        timeline
+    }
+
     pub(crate) fn add_finding(&self, severity: Severity, code: &str, message: String) {
         let finding = truncated_finding(severity, code, message);
         self.state.lock().add_finding(finding, None);
@@ -283,6 +295,7 @@ impl Recorder {
         let documents = [
             state.missing_samples_document(),
             state.latency_by_arrival_document(),
+            state.slowest_objects.to_document(),
             subjects_document(&state.results.findings),
         ];
         state

@@ -10,12 +10,12 @@ use std::{
 use kperf_engine::StopSignal;
 use kperf_report::Severity;
 use kperf_results::names::code;
-use kperf_run::Run;
+use kperf_run::{Run, setup};
 use kperf_runtime::{
     Failure, Label,
     benchmark::{
-        Diagnosis, Evaluation, LoadImpact, Part, ProgramHandle, RunThreshold, Second, SetupSummary,
-        ThresholdStatus,
+        Diagnosis, Evaluation, LoadImpact, Part, ProgramHandle, Restart, RunThreshold, Second,
+        SetupSummary, ThresholdStatus,
     },
 };
 
@@ -41,6 +41,7 @@ pub(super) struct RunServices {
     stop: StopSignal,
     epoch: Instant,
     diagnoser: Diagnoser,
+    started_programs: Arc<setup::Programs>,
     pub(super) programs: Programs,
 }
 
@@ -66,6 +67,7 @@ impl RunServices {
             stop: shared.session.stop().clone(),
             epoch: run.epoch,
             diagnoser: Diagnoser::new(run, shared, servers),
+            started_programs: Arc::clone(&run.programs),
             programs,
         }
     }
@@ -97,6 +99,15 @@ impl RunServices {
 
     pub(super) async fn start_cleanup(&self) {
         self.work.enter_cleanup().await;
+    }
+
+    pub(super) async fn planned_restart(&self) -> Option<Restart> {
+        let restart = self.started_programs.restart()?;
+        let to_ns = |duration: Duration| u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+        Some(Restart {
+            due_ns: to_ns(restart.due),
+            killed_ns: restart.killed().map(|killed| to_ns(killed - self.epoch)),
+        })
     }
 
     pub(super) async fn start_program(

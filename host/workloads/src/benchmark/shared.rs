@@ -7,8 +7,9 @@ use kperf_run::{Observation, Run, output::live_progress::LiveView};
 
 use super::{
     Benchmark, change_guard::ChangeGuard, checkpoints::RequestLog, measured_work::WorkTracker,
-    plugin_thresholds::PluginThresholds, progress::ProgressDisplay, result_recorder::Recorder,
-    settings::Settings, stalled_waits::StalledWaits, threshold_validation::PlannedBenchmark,
+    plugin_thresholds::PluginThresholds, progress::ProgressDisplay, raw_object_file::RawObjectFile,
+    result_recorder::Recorder, settings::Settings, stalled_waits::StalledWaits,
+    threshold_validation::PlannedBenchmark,
 };
 
 pub(super) struct Shared {
@@ -16,6 +17,8 @@ pub(super) struct Shared {
     pub(super) session: Arc<Session>,
     pub(super) recorder: Arc<Recorder>,
     pub(super) progress: Arc<ProgressDisplay>,
+    /// `None` without `--raw-data`.
+    pub(super) raw_objects: Option<Arc<RawObjectFile>>,
     pub(super) stalls: Arc<StalledWaits>,
     pub(super) guard: Arc<ChangeGuard>,
     pub(super) work: Arc<WorkTracker>,
@@ -44,15 +47,17 @@ impl Shared {
             live: run.thresholds.clone(),
             recorder: Arc::clone(&recorder),
         };
+        let progress = Arc::new(ProgressDisplay::new(
+            live.is_plain(),
+            run.job.invocation.warnings.clone(),
+        ));
         Self {
+            raw_objects: RawObjectFile::new(run, &benchmark, &progress).map(Arc::new),
             guard: Arc::new(ChangeGuard::new(benchmark.is_dry_run())),
             benchmark,
             session,
             recorder,
-            progress: Arc::new(ProgressDisplay::new(
-                live.is_plain(),
-                run.job.invocation.warnings.clone(),
-            )),
+            progress,
             stalls: Arc::default(),
             work: Arc::new(work),
             settings: Arc::default(),

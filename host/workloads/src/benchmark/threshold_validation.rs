@@ -17,10 +17,12 @@ use kperf_results::{
 };
 use kperf_run::job::Job;
 use kperf_runtime::Declarations;
+use run_result::names::metric;
 
 use super::Benchmark;
 use crate::threshold_validation::{
-    component_problem, distributions, host_metric_problem, is_host_metric, window_problem,
+    component_problem, distributions, growth_problem, host_metric_problem, is_host_metric,
+    window_problem,
 };
 
 /// A benchmark, as far as it determines which results exist.
@@ -37,6 +39,8 @@ pub(super) struct PlannedBenchmark {
     pub(super) components: Vec<ComponentSpec>,
     /// The components that the plugin observes itself, declared as the results `component:NAME`.
     plugin_components: Vec<String>,
+    /// Whether the benchmark can have a flow of objects, over which the growth of components is measured.
+    may_have_flow: bool,
     interval: Duration,
     /// Whether Prometheus queries add metrics, which can have any name.
     has_queries: bool,
@@ -64,6 +68,11 @@ impl PlannedBenchmark {
                 .iter()
                 .filter_map(|name| Some(name.strip_prefix("component:")?.to_owned()))
                 .collect(),
+            // A built-in benchmark declares the key that turns on its flow.
+            may_have_flow: !benchmark.plugin.is_trusted()
+                || declarations
+                    .required_key(metric::COMPONENT_GROWTH)
+                    .is_some(),
             interval: job.load.interval,
             has_queries: job.prometheus.is_some(),
         }
@@ -85,6 +94,9 @@ impl PlannedBenchmark {
             let mut problem = self
                 .metric_problem(threshold, &name)
                 .or_else(|| self.label_problem(threshold, &name));
+            if let Some(problem) = growth_problem(threshold).filter(|_| !self.may_have_flow) {
+                bail!(threshold.rejection(&problem));
+            }
             if threshold.is_on_components() {
                 match component_problem(threshold, &self.components, &self.plugin_components) {
                     None => continue,
@@ -122,7 +134,7 @@ impl PlannedBenchmark {
             ));
         }
         let may_exist = may_be_foreign
-            || [Source::Benchmark, Source::Merge]
+            || [Source::Benchmark, Source::Merge, Source::Program]
                 .into_iter()
                 .any(|source| host_metrics::has(source, name));
         (!may_exist).then(|| {
@@ -160,7 +172,7 @@ impl PlannedBenchmark {
     fn hint(&self, name: &str) -> String {
         let mut candidates: Vec<&str> = distributions().collect();
         candidates.extend(
-            [Source::Server, Source::Component]
+            [Source::Server, Source::Component, Source::Program]
                 .into_iter()
                 .flat_map(host_metrics::names),
         );

@@ -78,6 +78,8 @@ pub struct GroupMember<'a> {
     pub environment: Vec<(String, String)>,
     /// Called once all connections are open. Waits for the other runners, and returns the common start time.
     pub ready: &'a mut dyn FnMut() -> Result<SystemTime, ExitError>,
+    /// Waits until the loads of the other runners have ended, for at most the given time.
+    pub wait_for_others: &'a dyn Fn(Duration),
     /// Passes the intervals on to the launcher.
     pub listener: Option<&'a mut dyn PhaseListener>,
 }
@@ -335,6 +337,14 @@ impl Measurement for LoadMeasurement<'_> {
         match self.load.role {
             Role::Standalone(_) => self.gate.load_objects().clone(),
             Role::Runner(_) => LoadObjects::default(),
+        }
+    }
+
+    fn wait_for_other_updates(&self, run: &Run) {
+        if let Role::Runner(member) = &self.load.role
+            && !run.ledger.upserts().is_empty()
+        {
+            (member.wait_for_others)(run.job.cleanup.timeout);
         }
     }
 }

@@ -70,21 +70,29 @@ impl PreparedPhase {
 
 /// The duration of the phases, as far as it does not depend on the server.
 pub fn planned_seconds(phases: &[PreparedPhase]) -> f64 {
-    let seconds = |PreparedPhase {
-                       config, warm_up, ..
-                   }: &PreparedPhase| {
-        let by_pacing = match &config.pacing {
-            Pacing::Staged(stages) => Some(stages.duration().as_secs_f64()),
-            Pacing::OpenLoop { rate_per_sec } => {
-                config.total.map(|total| total as f64 / rate_per_sec)
-            }
-            Pacing::ClosedLoop => None,
-        };
-        let limits = by_pacing
-            .into_iter()
-            .chain(config.duration.map(|limit| limit.as_secs_f64()));
-        limits.reduce(f64::min).unwrap_or(0.0) + warm_up.unwrap_or_default().as_secs_f64()
+    longest_load(phases, |phase| {
+        phase_seconds(phase) + phase.warm_up.unwrap_or_default().as_secs_f64()
+    })
+}
+
+/// Like [`planned_seconds`], without the warm-up.
+pub fn measured_seconds(phases: &[PreparedPhase]) -> f64 {
+    longest_load(phases, phase_seconds)
+}
+
+fn phase_seconds(PreparedPhase { config, .. }: &PreparedPhase) -> f64 {
+    let by_pacing = match &config.pacing {
+        Pacing::Staged(stages) => Some(stages.duration().as_secs_f64()),
+        Pacing::OpenLoop { rate_per_sec } => config.total.map(|total| total as f64 / rate_per_sec),
+        Pacing::ClosedLoop => None,
     };
+    let limits = by_pacing
+        .into_iter()
+        .chain(config.duration.map(|limit| limit.as_secs_f64()));
+    limits.reduce(f64::min).unwrap_or(0.0)
+}
+
+fn longest_load(phases: &[PreparedPhase], seconds: fn(&PreparedPhase) -> f64) -> f64 {
     split_into_loads(phases)
         .map(|load| load.iter().map(seconds).sum())
         .fold(0.0, f64::max)

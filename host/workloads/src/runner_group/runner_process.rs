@@ -22,8 +22,11 @@ use kperf_input::{
     profile,
 };
 use kperf_pods::{
-    ClusterStore, DeliverError, DirectoryStore, PodState, StatusMessage, Store, StoreLocation,
-    runner_group::{BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack},
+    ClusterStore, DeliverError, DirectoryStore, PodState, StatusMessage, Store, StoreError,
+    StoreLocation,
+    runner_group::{
+        BarrierError, PROFILE_FILE, Plan, agree_on_start, unpack, wait_for_other_loads,
+    },
 };
 use kperf_process::{
     blocking_runtime::BlockingRuntime,
@@ -55,6 +58,8 @@ const REPORT_FILE: &str = "report.json";
 const PLUGIN_MEMORY_MIB: u64 = 256;
 /// Interval for checking that the parent process still exists.
 const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How long an interrupted runner waits for the loads of the others. Its grace period must also cover the report.
+const INTERRUPTED_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub struct RunnerConfig {
@@ -196,6 +201,13 @@ fn measure(
         .filter_map(|phase| planned_duration(&phase.config));
     let shortest_phase = durations.min();
     let link = LauncherLink::new(store, plan, runner.index, stop);
+    let ended_status = status.clone();
+    let wait_for_others = |limit| {
+        let ended = wait_for_other_loads(store, plan, runner.index, &ended_status);
+        if let Err(error) = runtime.block_on(with_time_limit(ended, limit, stop)) {
+            tracing::warn!("cannot wait for the loads of the other runners: {error}");
+        }
+    };
     let mut ready = || {
         print_message(format_args!("{} is ready", runner.name));
         let start = runtime
@@ -246,6 +258,7 @@ fn measure(
                 ("node".to_owned(), runner.node.clone()),
             ],
             ready: &mut ready,
+            wait_for_others: &wait_for_others,
             listener: listener.map(|listener| listener as _),
         };
         let load = Load {
@@ -259,6 +272,22 @@ fn measure(
     classes.truncate(MAX_REPORTED_CLASSES);
     status.series_classes = json!(classes);
     exit
+}
+
+/// An interruption shortens the limit.
+async fn with_time_limit(
+    wait: impl Future<Output = Result<(), StoreError>>,
+    limit: Duration,
+    stop: &StopSignal,
+) -> anyhow::Result<()> {
+    let grace_period = async {
+        stop.interrupted().await;
+        tokio::time::sleep(INTERRUPTED_WAIT).await;
+    };
+    tokio::select! {
+        result = tokio::time::timeout(limit, wait) => Ok(result??),
+        () = grace_period => anyhow::bail!("this runner was interrupted"),
+    }
 }
 
 /// Returns `None` for a closed loop that only ends after a number of requests.

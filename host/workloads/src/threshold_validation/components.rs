@@ -30,6 +30,12 @@ pub fn component_problem(
     problem.map(|problem| kperf_text::line(&problem))
 }
 
+/// Returns the problem of a threshold on a growth, for a run that has no flow of objects.
+pub(crate) fn growth_problem(threshold: &ThresholdSpec) -> Option<String> {
+    let problem = "a growth is measured only by `run` of an operator file with `lifetime`";
+    threshold.is_on_growth().then(|| problem.to_owned())
+}
+
 /// Returns a problem if no source of the component provides the threshold's metric.
 fn source_problem(
     threshold: &ThresholdSpec,

@@ -50,9 +50,9 @@ fn timing_is_found_by_name_if_object_has_no_uid() {
 
 #[test]
 fn timing_entry_uses_at_most_100_bytes() {
-    // After growing, a hash table is at least 7/16 full, and it has one control byte for each entry.
-    let entry = size_of::<(u128, RequestTiming)>() + 1;
-    assert!(entry * 16 / 7 <= 100, "{entry}");
+    // A B-tree node has at least 5 of 11 entries. Its header and its edges take at most 4 bytes for each of the 11.
+    let entry = size_of::<(u128, RequestTiming)>() + 4;
+    assert!(entry * 11 / 5 <= 100, "{entry}");
 }
 
 #[test]

@@ -13,7 +13,7 @@ const LISTEN_STATE: &str = "0A";
 const ROW_BYTES: usize = 150;
 
 /// Returns whether the process accepts the connections to `address` in this process's network namespace.
-pub(super) fn listens_on(pid: u32, address: SocketAddr) -> bool {
+pub fn listens_on(pid: u32, address: SocketAddr) -> bool {
     let open_files: Vec<PathBuf> = fs::read_dir(format!("/proc/{pid}/fd"))
         .into_iter()
         .flatten()

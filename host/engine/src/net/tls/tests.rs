@@ -95,6 +95,14 @@ fn payload(bytes: usize) -> Vec<u8> {
 }
 
 #[test]
+fn prefers_the_algorithms_that_need_the_least_cpu_time() {
+    let provider = config::crypto_provider();
+    assert_eq!(provider.kx_groups[0].name(), rustls::NamedGroup::X25519);
+    let suite = provider.cipher_suites[0].suite();
+    assert_eq!(suite, rustls::CipherSuite::TLS13_AES_128_GCM_SHA256);
+}
+
+#[test]
 fn reassembles_fragmented_tls_records() {
     for version in [&TLS12, &TLS13] {
         for chunk_size in [1, 5, 1000, 16_406, 1 << 20] {

@@ -127,6 +127,7 @@ impl StaticPod {
             tls: self.is_secure.then_some(Verification::Skip),
             service_account: account.filter(|_| self.is_secure).cloned(),
             metrics: self.selectors().collect(),
+            groups: Vec::new(),
             pprof: Vec::new(),
         };
         [Source::Kubelets(pods), Source::Endpoint(Box::new(endpoint))]

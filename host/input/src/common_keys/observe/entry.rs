@@ -349,6 +349,7 @@ impl<'a, 'b> Fields<'a, 'b> {
             tls,
             service_account,
             metrics: self.parse_set("metrics", parse_metric),
+            groups: Vec::new(),
             pprof: self.parse_set("pprof", parse_profile),
         }))
     }

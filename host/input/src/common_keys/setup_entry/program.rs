@@ -41,6 +41,8 @@ const RESERVED_VARIABLES: [&str; 3] = ["KUBECONFIG", "PATH", "TMPDIR"];
 const RESERVED_PREFIXES: [&str; 4] = ["LD_", "DYLD_", "KUBERNETES_SERVICE_", "KUBERNETES_MASTER"];
 /// Stands for `$port(NAME)` while an address is validated.
 const SAMPLE_PORT: u16 = 1;
+/// The measurement needs its baselines before the program is killed.
+const MIN_RESTART_TIME: Duration = Duration::from_secs(1);
 
 /// A program that the set-up starts. Its texts still refer to `$port(NAME)`, `$namespace` and `$run`.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,6 +66,8 @@ pub struct ProgramSpec {
     pub webhooks: Option<String>,
     /// `NAMESPACE/NAME`.
     pub service_account: Option<String>,
+    /// The time in the measured period at which the program is killed and started again.
+    pub restart_at: Option<Duration>,
     /// Such as `test.yaml:5:5: setup[1].start`.
     pub location: String,
 }
@@ -112,6 +116,11 @@ impl ProgramSpec {
         endpoints.filter_map(|(key, url)| Some((loopback_port(&url)?, key)))
     }
 
+    /// Whether the set-up waits for anything after the start.
+    pub fn has_readiness(&self) -> bool {
+        self.ready.is_some() || self.metrics.is_some() || self.webhooks.is_some()
+    }
+
     pub fn webhook_url(&self) -> Option<String> {
         let port = self.webhooks.as_ref()?;
         Some(format!("https://127.0.0.1:{port}"))
@@ -158,6 +167,10 @@ impl ProgramSpec {
             ),
             ("webhooks", json!(self.webhooks)),
             ("serviceAccount", json!(self.service_account)),
+            (
+                "restartAt",
+                json!(self.restart_at.map(|at| at.as_secs_f64())),
+            ),
         ];
         let entries = entries.into_iter().filter(|(_, value)| !value.is_null());
         Map::from_iter(entries.map(|(key, value)| (key.to_owned(), value))).into()
@@ -196,10 +209,14 @@ impl FieldReader<'_> {
             metrics,
             webhooks: self.string(path, map, "webhooks"),
             service_account: self.string(path, map, "serviceAccount"),
+            restart_at: self.duration(path, map, "restartAt"),
             location: self.document.problem(&start_path, "").location(),
         };
         if let Some(Err(message)) = spec.service_account.as_deref().map(parse_object) {
             self.add_problem(&key_path(path, "serviceAccount"), message);
+        }
+        if spec.restart_at.is_some_and(|at| at < MIN_RESTART_TIME) {
+            self.add_problem(&key_path(path, "restartAt"), "must be at least 1s");
         }
         for (key, url) in spec.endpoints() {
             if let Err(message) = check_endpoint(&spec, key, &url) {

@@ -6,6 +6,7 @@ use run_result::comparison::{RowKind, apf_queue_row};
 use super::{Collector, SECONDARY};
 use crate::{
     compare::{Measure, component_rows, own_traffic::OwnTraffic},
+    growth,
     names::{OTHERS, metric},
     threshold::Measurement,
 };
@@ -92,5 +93,21 @@ impl Collector {
                 observation.set_bounds(Measurement::from_metric(metric, report));
             }
         }
+        for metric in report.metrics.iter().filter(|metric| includes(metric)) {
+            self.add_growth(metric);
+        }
+    }
+
+    /// A healthy growth scatters around 0, which has no logarithm, so the test takes smaller values for the minimum effect.
+    /// The variance between the runs includes the error of each fit.
+    fn add_growth(&mut self, metric: &Metric) -> Option<()> {
+        let resource =
+            growth::resource_of(metric).filter(|_| component_rows::covers_whole_run(metric))?;
+        let name = format!("{}: {}", metric.label("component")?, resource.as_str());
+        let tested = metric.value.max(resource.min_effect());
+        let observation = self.add(&name, Measure::Growth, tested, SECONDARY)?;
+        observation.set_unit(&metric.unit);
+        observation.details.substituted = (metric.value < tested).then_some(metric.value);
+        Some(())
     }
 }

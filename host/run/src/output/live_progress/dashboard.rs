@@ -22,6 +22,8 @@ use super::IntervalSummary;
 
 /// Number of intervals (seconds) that the charts show.
 const MAX_POINTS: usize = 120;
+/// Height of the header, which wraps on a narrow terminal.
+const HEADER_HEIGHT: u16 = 2;
 /// Height of the panels below the charts, including their borders.
 const PANEL_HEIGHT: u16 = 8;
 const LOAD_COLOURS: [Color; 5] = [
@@ -108,7 +110,7 @@ impl DashboardState {
         for name in [counter::LATE, counter::DROPPED] {
             if let Some(count) = interval.counters.get(name).filter(|count| **count > 0) {
                 self.status
-                    .push_str(&format!(", {name} requests in the last second: {count}"));
+                    .push_str(&format!(", {count} {name} in the last second"));
             }
         }
         let mut has_responses = !summary.response_time.is_empty();
@@ -146,14 +148,15 @@ impl DashboardState {
     /// Draws the dashboard. `recent_messages` are the most recently printed messages.
     pub(super) fn draw(&self, frame: &mut Frame<'_>, recent_messages: &[String]) {
         let rows = [
-            Constraint::Length(1),
+            Constraint::Length(HEADER_HEIGHT),
             Constraint::Fill(3),
             Constraint::Fill(2),
             Constraint::Length(PANEL_HEIGHT),
         ];
         let [header, latency, rates, panels] = Layout::vertical(rows).areas(frame.area());
-        let title = format!(" {} {}: {} ", self.phase, self.length_label, self.status);
-        frame.render_widget(Line::from(title).bold(), header);
+        let title = format!("{} {}: {}", self.phase, self.length_label, self.status);
+        let title = Paragraph::new(title).bold().wrap(Wrap { trim: true });
+        frame.render_widget(title, header);
         let curve = |name, points, colour| Curve {
             name,
             points,

@@ -31,7 +31,7 @@ impl Bar {
         self.0.set_prefix(line(text));
     }
 
-    /// Sets `{msg}` of the template.
+    /// Sets `{wide_msg}` of the template, which is truncated to the width of the terminal.
     pub fn set_text(&self, text: &str) {
         self.0.set_message(line(text));
     }
@@ -51,7 +51,8 @@ impl Bar {
 
     /// Prints a message above the bar, in the format of [`terminal::print_message`].
     pub fn print_message(&self, text: &str) {
-        self.0.println(terminal::format_message(text));
+        let message = terminal::format_message(text);
+        self.0.println(terminal::wrap_for_stderr(&message));
     }
 
     pub fn finish(&self) {

@@ -33,7 +33,7 @@ impl StepProgress {
     /// `plain` disables the spinner.
     pub fn new(plain: bool) -> Self {
         Self {
-            bar: has_colours(plain).then(|| Bar::new("{spinner} {msg}")),
+            bar: has_colours(plain).then(|| Bar::new("{spinner} {wide_msg}")),
             last_line: Mutex::default(),
         }
     }

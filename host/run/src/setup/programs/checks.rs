@@ -5,13 +5,47 @@ use std::{
     env,
     io::ErrorKind,
     path::{Path, PathBuf, absolute},
+    time::Duration,
 };
 
 use anyhow::{anyhow, bail, ensure};
 use kperf_input::common_keys::ProgramSpec;
 use kperf_launcher::{Component, Port, find_executable};
+use kperf_results::{
+    descriptor::host_metrics::{self, Source},
+    names::metric,
+    threshold::ThresholdSpec,
+};
 
-use crate::{job::Job, target::TargetChoice};
+use crate::{job::Job, setup::Setup, target::TargetChoice};
+
+/// What a program needs for one of the times of its starts.
+struct Requirement {
+    metric: &'static str,
+    is_met: fn(&Setup, &ProgramSpec) -> bool,
+    needs: &'static str,
+}
+
+fn requirement(name: &str) -> Option<Requirement> {
+    let requirements = [
+        Requirement {
+            metric: metric::START_TO_DRAINED,
+            is_met: |setup, spec| spec.metrics.is_some() && setup.existing_objects(spec) > 0,
+            needs: "`metrics`, after an entry with custom resources or a `count`",
+        },
+        Requirement {
+            metric: metric::RESTART_TO_READY,
+            is_met: |_, spec| spec.restart_at.is_some() && spec.has_readiness(),
+            needs: "`restartAt`, and `ready`, `metrics` or `webhooks`",
+        },
+        Requirement {
+            metric: metric::RESTART_TO_DRAINED,
+            is_met: |_, spec| spec.restart_at.is_some() && spec.metrics.is_some(),
+            needs: "`restartAt` and `metrics`",
+        },
+    ];
+    requirements.into_iter().find(|row| row.metric == name)
+}
 
 /// Checks `--allow` and the target. Reads no file, so a later command may still build the programs.
 pub fn check_permitted(job: &Job) -> anyhow::Result<()> {
@@ -28,6 +62,82 @@ pub fn check_startable(job: &Job) -> anyhow::Result<()> {
         find(spec)?;
         claim_ports(spec).map(drop)
     })
+}
+
+/// Rejects a `restartAt` that a load would not reach. `seconds` is the planned length of the measurement, or 0 if it depends on the
+/// server.
+pub fn check_restart(setup: &Setup, seconds: f64) -> anyhow::Result<()> {
+    if let Some(spec) = setup.programs().find(|spec| spec.restart_at.is_some()) {
+        ensure!(
+            seconds > 0.0,
+            "{}: `restartAt` needs a run of a known length; set `duration` or `rate`",
+            spec.location
+        );
+    }
+    check_restart_before(setup, seconds)
+}
+
+/// Rejects a `restartAt` after the end that `--timeout` sets.
+pub fn check_restart_timeout(setup: &Setup, timeout: Option<Duration>) -> anyhow::Result<()> {
+    timeout.map_or(Ok(()), |timeout| {
+        check_restart_before(setup, timeout.as_secs_f64())
+    })
+}
+
+fn check_restart_before(setup: &Setup, seconds: f64) -> anyhow::Result<()> {
+    for spec in setup.programs() {
+        if let Some(due) = spec.restart_at {
+            ensure!(
+                due.as_secs_f64() < seconds,
+                "{}: `restartAt` is {}, but the measurement ends after {}; lower it, or lengthen the run",
+                spec.location,
+                kperf_text::seconds(due.as_secs_f64()),
+                kperf_text::seconds(seconds)
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Rejects a threshold on the time of a start or a restart that the run does not measure.
+pub fn check_thresholds(setup: &Setup, thresholds: &[ThresholdSpec]) -> anyhow::Result<()> {
+    // A threshold with a statistic is on a latency, whose name may come from a milestone.
+    for threshold in thresholds
+        .iter()
+        .filter(|threshold| !threshold.has_statistic())
+    {
+        let known = threshold
+            .metric_name()
+            .and_then(|name| host_metrics::find(Source::Program, name));
+        let Some(Requirement {
+            metric: name,
+            is_met,
+            needs,
+        }) = known.and_then(|known| requirement(&known.name))
+        else {
+            continue;
+        };
+        let wanted = threshold.label("program");
+        let is_measured = setup
+            .programs()
+            .any(|spec| wanted.is_none_or(|wanted| wanted == spec.name) && is_met(setup, spec));
+        let problem = if !is_measured {
+            Some(format!("`{name}` needs a started program with {needs}"))
+        } else if threshold.load().is_some() || !threshold.options().is_empty() {
+            Some(format!(
+                "`{name}` is a single value of the whole run; write it like `{name} < 10s`"
+            ))
+        } else {
+            let label = threshold
+                .required_labels()
+                .find(|label| *label != "program");
+            label.map(|label| format!("`{name}` has no label `{label}`"))
+        };
+        if let Some(problem) = problem.or_else(|| threshold.unit_problem()) {
+            bail!(threshold.rejection(&problem));
+        }
+    }
+    Ok(())
 }
 
 /// A path in `--allow` is relative to the working directory, so a file from elsewhere cannot run its own program of that name.

@@ -1,73 +1,58 @@
-//! Waits until a started program is ready.
+//! Checks whether a started program is ready.
 
-use std::{fs::File, io::Read as _, path::Path, time::Duration};
-
-use anyhow::anyhow;
-use http::{StatusCode, Uri};
-use kperf_cluster::Session;
-use kperf_input::common_keys::{ProgramReadiness, ProgramSpec};
-use kperf_process::{
-    exit_code::{Exit, ExitError, OrExit as _},
-    http_client::{self, HttpsClient, Trust},
+use std::{
+    fs::File,
+    io::{self, Read as _, Seek as _, SeekFrom},
+    path::Path,
+    time::Duration,
 };
-use tokio::time::{Instant, timeout};
 
-use crate::setup::{SetupListener, apply::at};
+use http::{StatusCode, Uri};
+use kperf_input::common_keys::{ProgramReadiness, ProgramSpec};
+use kperf_monitoring::observe::ScrapeRegistry;
+use kperf_process::http_client::{self, HttpsClient, Trust};
+use tokio::time::timeout;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-enum Unready {
+pub(super) enum Unready {
     Pending(String),
     /// Waiting would not help.
     Denied(String),
 }
 
-/// Waits for the program's `ready`, `metrics` and `webhooks`. Returns the reason if it does not become ready.
-pub(super) async fn wait(
-    spec: &ProgramSpec,
-    log: &Path,
-    session: &Session,
-    listener: &dyn SetupListener,
-) -> Result<Option<String>, ExitError> {
-    // Programs generate self-signed certificates for their metrics. The probes stay on loopback, and send no credentials.
-    let client = http_client::build_client(Trust::Unverified).map_err(|error| anyhow!(error));
-    let mut probes = Probes {
-        spec,
-        client: client.or_exit(Exit::Failure)?,
-        log: File::open(log).or_exit(Exit::Failure)?,
-        unsearched: Vec::new(),
-        has_logged: false,
-    };
-    let started = Instant::now();
-    loop {
-        let reason = match probes.check().await {
-            Ok(()) => return Ok(None),
-            Err(Unready::Denied(reason)) => return Ok(Some(format!("is not ready: {reason}"))),
-            Err(Unready::Pending(reason)) => reason,
-        };
-        if started.elapsed() >= spec.timeout {
-            let seconds = kperf_text::seconds(spec.timeout.as_secs_f64());
-            return Ok(Some(format!(
-                "is not ready after the `timeout` of {seconds}: {reason}"
-            )));
-        }
-        listener.on_progress(&format!("setup: starting {}: {reason}", spec.name), 0, 0);
-        session.sleep(POLL_INTERVAL).await.map_err(at("setup"))?;
-    }
-}
-
-struct Probes<'a> {
+pub(super) struct Probes<'a> {
     spec: &'a ProgramSpec,
     client: HttpsClient,
+    scrapes: &'a ScrapeRegistry,
     log: File,
     /// The end of the log, in which the text of `ready` may begin.
     unsearched: Vec<u8>,
     has_logged: bool,
 }
 
-impl Probes<'_> {
-    async fn check(&mut self) -> Result<(), Unready> {
+impl<'a> Probes<'a> {
+    pub(super) fn new(
+        spec: &'a ProgramSpec,
+        client: HttpsClient,
+        scrapes: &'a ScrapeRegistry,
+        log: &Path,
+        log_offset: u64,
+    ) -> io::Result<Self> {
+        let mut log = File::open(log)?;
+        log.seek(SeekFrom::Start(log_offset))?;
+        Ok(Self {
+            spec,
+            client,
+            scrapes,
+            log,
+            unsearched: Vec::new(),
+            has_logged: false,
+        })
+    }
+
+    /// Checks the program's `ready`, `metrics` and `webhooks`.
+    pub(super) async fn check(&mut self) -> Result<(), Unready> {
         let spec = self.spec;
         if let Some(url) = spec.webhook_url() {
             let connect = http_client::connect(parse(&url)?, Trust::Unverified);
@@ -78,6 +63,7 @@ impl Probes<'_> {
         }
         if let Some(url) = &spec.metrics {
             self.get("metrics", url).await?;
+            self.scrapes.record(url);
         }
         match &spec.ready {
             Some(ProgramReadiness::Url(url)) => self.get("ready", url).await,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kperf_cluster::{
     RawRequest, Session,
-    observe::{Address, ComponentSpec, PodAccess, Source, Verification},
+    observe::{Address, ComponentSpec, MetricGroup, PodAccess, Source, Verification},
 };
 use kperf_input::{
     common_keys::{Components, read_component, substitute_run_scope},
@@ -13,6 +13,7 @@ use kperf_input::{
 use kperf_results::local_processes::alias_key;
 use kperf_run::job::Mode;
 use kperf_runtime::{Failure, failure};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::benchmark::{
@@ -22,6 +23,23 @@ use crate::benchmark::{
 };
 
 const MAX_ENTRY_BYTES: usize = 16 << 10;
+const MAX_GROUPS: usize = 32;
+const MAX_GROUP_LABELS: usize = 8;
+
+/// The key `costs` of an entry, with which a plugin observes its controller.
+#[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum CostMode {
+    /// The CPU time of the run's own scrapes is deducted.
+    Work,
+    /// The periodic scrapes of all observers pause.
+    Idle,
+}
+
+pub(super) struct ResolvedEntry {
+    pub(super) specs: Vec<ComponentSpec>,
+    pub(super) costs: Option<CostMode>,
+}
 
 pub(super) struct ComponentResolver {
     benchmark: Arc<Benchmark>,
@@ -44,12 +62,30 @@ impl ComponentResolver {
         }
     }
 
-    pub(super) fn resolve(&self, entry: &str) -> Result<Vec<ComponentSpec>, Failure> {
-        let benchmark = &self.benchmark;
+    pub(super) fn resolve(&self, entry: &str) -> Result<ResolvedEntry, Failure> {
         if entry.len() > MAX_ENTRY_BYTES {
             return Err(invalid("", "the component exceeds the limit of 16 KiB"));
         }
         let mut entry: Value = serde_json::from_str(entry).map_err(|error| invalid("", error))?;
+        let groups: Vec<MetricGroup> = take_key(&mut entry, "groups")?.unwrap_or_default();
+        let has_too_many_labels = |group: &MetricGroup| group.by.len() > MAX_GROUP_LABELS;
+        if groups.len() > MAX_GROUPS || groups.iter().any(has_too_many_labels) {
+            let message =
+                format!("the limit is {MAX_GROUPS} groups with {MAX_GROUP_LABELS} labels each");
+            return Err(invalid("groups", message));
+        }
+        let costs = take_key(&mut entry, "costs")?;
+        let mut specs = self.resolve_sources(entry)?;
+        for spec in &mut specs {
+            if let Source::Endpoint(endpoint) = &mut spec.source {
+                endpoint.groups.clone_from(&groups);
+            }
+        }
+        Ok(ResolvedEntry { specs, costs })
+    }
+
+    fn resolve_sources(&self, mut entry: Value) -> Result<Vec<ComponentSpec>, Failure> {
+        let benchmark = &self.benchmark;
         if !entry["pprof"].is_null() {
             return Err(invalid("pprof", "is supported only in `observe`"));
         }
@@ -202,6 +238,12 @@ impl ComponentResolver {
             }
         }
     }
+}
+
+/// Removes a key that an entry of `observe` does not have.
+fn take_key<T: DeserializeOwned>(entry: &mut Value, key: &str) -> Result<Option<T>, Failure> {
+    let value = entry.as_object_mut().and_then(|keys| keys.remove(key));
+    serde_json::from_value(value.unwrap_or_default()).map_err(|error| invalid(key, error))
 }
 
 fn read_entry(

@@ -225,6 +225,7 @@ fn silent_job(job: &Job) -> Job {
     Job {
         labels: job.labels.clone(),
         setup: job.setup.clone(),
+        thresholds: job.thresholds.clone(),
         ..Job::new(
             job.invocation.clone(),
             job.target.clone(),

@@ -5,10 +5,11 @@ use kperf_runtime::{
     benchmark::{
         BulkHandle, BulkOptions, CallTimes, ClusterHost, Diagnosis, DiscoveredResource, Evaluation,
         Kind, Latency, LatencySamples, LatencyThreshold, LoadHandle, LoadHost, LoadImpact, Need,
-        NodePool, NodesHost, OpenCall, OpenLatencyRecorder, OpenObserver, Operation, Part,
-        ProbeHandle, ProgramHandle, PrometheusHost, ReadingHandle, RunHost, RunThreshold, Sample,
-        Scope, Second, ServersHost, SetupSummary, ThresholdResult, ThresholdStatus, TrackerHandle,
-        TrackerOptions, TrackingHost, UnsupportedCalls, WebhookHandle,
+        NodePool, NodesHost, ObjectResult, OpenCall, OpenLatencyRecorder, OpenObserver, Operation,
+        Part, ProbeHandle, ProgramHandle, PrometheusHost, ReadingHandle, Restart, RunHost,
+        RunThreshold, Sample, Scope, Second, ServersHost, SetupSummary, ThresholdResult,
+        ThresholdStatus, TrackerHandle, TrackerOptions, TrackingHost, UnsupportedCalls,
+        WebhookHandle,
     },
 };
 
@@ -77,6 +78,7 @@ forward! {
             samples: LatencySamples,
             arrivals_ns: Vec<u64>,
         ) -> Latency;
+        report_object_results(objects: Vec<ObjectResult>);
         record_latencies(name: String, labels: Vec<Label>) -> Result<OpenLatencyRecorder, Failure>;
         evaluate_latencies(
             samples: LatencySamples,
@@ -116,6 +118,7 @@ forward! {
         start_setup();
         start_measurement();
         start_cleanup();
+        planned_restart() -> Option<Restart>;
         start_program(
             command: Vec<String>,
             expand: bool,

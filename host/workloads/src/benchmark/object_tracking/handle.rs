@@ -232,6 +232,23 @@ impl TrackerHandle for PluginTracker {
         self.recorder.add_object_table(table);
     }
 
+    fn report_results(&self, labels: Vec<Label>, goal: String) {
+        let Some(file) = self.raw_objects.lock().take() else {
+            return;
+        };
+        let goal = self.named.milestone_index(&goal).ok();
+        let (mut page, mut position) = (Vec::new(), 0);
+        self.named.for_each(|object| {
+            let result = self.object_result(object, position, &labels, goal);
+            page.extend(result.filter(|_| file.admit_tracked(&object.uid)));
+            position += 1;
+            if page.len() == PAGE_SIZE {
+                file.append(&std::mem::take(&mut page));
+            }
+        });
+        file.append(&page);
+    }
+
     fn stop(&self) {
         self.period.stop();
         self.monitors.stop();

@@ -5,8 +5,10 @@ use std::{collections::BTreeMap, sync::OnceLock, time::Instant};
 use kperf_cluster::object_tracking::ObjectRecord;
 use kperf_formats::start_delay;
 use kperf_runtime::{
-    Failure,
-    benchmark::{BoundedLatency, Creations, LatencySample, LatencySamples},
+    Failure, Label,
+    benchmark::{
+        BoundedLatency, Creations, LatencySample, LatencySamples, NamedLatency, ObjectResult,
+    },
     failure,
 };
 use parking_lot::Mutex;
@@ -134,6 +136,49 @@ impl PluginTracker {
             samples,
             arrivals_ns,
             preexisting,
+        })
+    }
+
+    /// Returns `None` if the object predates the measurement. `position` is its position in the tracker.
+    pub(super) fn object_result(
+        &self,
+        object: &ObjectRecord,
+        position: u64,
+        labels: &[Label],
+        goal: Option<usize>,
+    ) -> Option<ObjectResult> {
+        if self.is_preexisting(object, &StartPoint::RequestSent) {
+            return None;
+        }
+        let start_ns = self.arrival_ns(object);
+        let from = match self.named.creation_milestone {
+            Some(created) if self.creation_timestamps(object).is_none() => {
+                StartPoint::Milestone(created)
+            }
+            _ => StartPoint::RequestSent,
+        };
+        let milestones = self.named.milestones.iter().enumerate();
+        let latencies = milestones.filter_map(|(to, name)| {
+            Some(NamedLatency {
+                name: format!("start_to_{name}"),
+                arrival_ns: start_ns,
+                sample: self.sample(object, position, &from, to, Clock::Received)?,
+            })
+        });
+        let outcome = if goal.is_none_or(|goal| received_ns(object, goal).is_some()) {
+            "succeeded"
+        } else if !object.alive || self.period.has_given_up(object, position) {
+            "unfinished"
+        } else {
+            "pending"
+        };
+        Some(ObjectResult {
+            namespace: object.namespace.to_string(),
+            name: object.name.clone(),
+            labels: labels.to_vec(),
+            start_ns,
+            latencies: latencies.collect(),
+            outcome: outcome.to_owned(),
         })
     }
 

@@ -93,8 +93,9 @@ impl Recorder {
             .phases
             .iter()
             .filter(|phase| phase.report.name == part);
+        // As in Prometheus, an empty value selects the results without the label.
         let belongs_to_part =
-            |labels: &report::Labels| labels.get("part").is_some_and(|label| label == part);
+            |labels: &report::Labels| labels.get("part").map_or("", String::as_str) == part;
         let metrics = state.results.metrics.iter();
         let distributions = state.results.distributions.iter();
         let results = ExtraResults {

@@ -67,3 +67,20 @@ fn dashboard_shows_progress_errors_and_messages() {
     let mut terminal = Terminal::new(TestBackend::new(1, 1)).unwrap();
     terminal.draw(|frame| state.draw(frame, &messages)).unwrap();
 }
+
+#[test]
+fn header_wraps_on_narrow_terminal() {
+    let state = DashboardState {
+        phase: "load".to_owned(),
+        length_label: "of 1000000 iterations".to_owned(),
+        status: "120 s, 240000 requests sent, 100 in flight, 15 late in the last second, 17 dropped in the last second".to_owned(),
+        ..DashboardState::default()
+    };
+    let mut terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
+    terminal.draw(|frame| state.draw(frame, &[])).unwrap();
+    let rendered = terminal.backend().to_string();
+    assert!(
+        rendered.contains("17 dropped in the last second"),
+        "{rendered}"
+    );
+}
