@@ -25,7 +25,11 @@ manifest:
               allowPrivilegeEscalation: false
               capabilities: {drop: [ALL]}
               seccompProfile: {type: RuntimeDefault}
-ready: {condition: Available}
+# The rollout is complete. Available alone stays True throughout a rolling update.
+ready:
+  - {condition: Available}
+  - {field: "/status/conditions/[type=Progressing]/reason", equals: NewReplicaSetAvailable}
+  - {field: /status/unavailableReplicas, absent: true}
 # A change of the pod template starts a rollout.
 update:
   spec:

@@ -28,6 +28,8 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         Err(Failure::invalid_config(key, message))
     };
     let periods = incident.periods;
+    let seconds = periods.before + periods.during + periods.after;
+    workload::check_restart(Some(seconds as f64))?;
     for (index, load) in incident.loads.iter().enumerate() {
         let key = format!("loads[{index}]");
         let thresholds_key = format!("{key}.thresholds");

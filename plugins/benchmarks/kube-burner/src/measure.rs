@@ -319,6 +319,9 @@ impl JobMeasurements {
         self.trackers.iter_mut().for_each(MeasurementTracker::stop);
         for tracked in &self.trackers {
             let vms = VmCreationTimes::from_trackers(&tracked.vm_trackers, tracked.start_ns);
+            tracked
+                .tracker
+                .report_results(&self.labels(), tracked.definition.ready_condition);
             if execution.source.report_objects {
                 tracked.tracker.report_objects();
                 latency_documents::report(execution, &self, tracked, &vms);

@@ -36,7 +36,18 @@ impl Benchmark for OperatorBenchmark {
             return Ok(Verdict::passed("nothing was created"));
         }
         run::apply_setup()?;
-        Ok(conclude(&workload.measure()?))
+        let measurement = workload.measure()?;
+        let mut verdict = conclude(&measurement);
+        if let Some(diagnosis) = workload.diagnose(&measurement) {
+            diagnosis.report();
+            verdict.message = format!("{}. Bottleneck: {diagnosis}", verdict.message);
+            if diagnosis.needs_limiter_metric() {
+                verdict.message.push_str(
+                    ". Alternatively, use `kperf-host search`, or export `rest_client_rate_limiter_duration_seconds` from the controller",
+                );
+            }
+        }
+        Ok(verdict)
     }
 }
 

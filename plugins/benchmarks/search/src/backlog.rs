@@ -3,7 +3,7 @@
 //! A step is one load at a fixed rate. Its backlog is the number of requests that are due but have no response. The growth
 //! of the backlog is the difference between the end of the step and its midpoint.
 
-use crate::workflow_timing::WorkflowTiming;
+use crate::{throughput::Throughput, workflow_timing::WorkflowTiming};
 
 /// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
 /// longer step.
@@ -19,6 +19,10 @@ const MIN_RISE_SECONDS: f64 = 0.05;
 const MAX_UNSENT_RATIO: f64 = 0.002;
 /// With Poisson arrivals, a backlog must grow by this many standard deviations of the number of requests in flight.
 const MIN_POISSON_SIGMAS: f64 = 2.0;
+/// The rate at which a backlog drains is mostly noise if it drains in less time.
+const MIN_DRAIN_SECONDS: f64 = 0.1;
+/// If the backlog at the midpoint was below this fraction of the final backlog, the overload may have begun later.
+const LATE_OVERLOAD_RATIO: f64 = 0.25;
 
 /// The measurements of a step that show a backlog. Times are in seconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,6 +32,7 @@ pub(crate) struct StepValues {
     /// The same number at the midpoint of the step.
     unanswered_halfway: f64,
     dropped: f64,
+    arrival_period: Option<f64>,
     /// The time from the end of the arrivals to the last response.
     drain_time: Option<f64>,
     p10: Option<f64>,
@@ -66,6 +71,7 @@ impl StepValues {
             unanswered: unanswered.unwrap_or(0.0),
             unanswered_halfway: unanswered_halfway.unwrap_or(0.0),
             dropped: dropped.unwrap_or(0.0),
+            arrival_period,
             drain_time: completion_period
                 .zip(arrival_period)
                 .map(|(completion, arrival)| completion - arrival),
@@ -77,6 +83,32 @@ impl StepValues {
 
     pub(crate) fn has_samples(&self) -> bool {
         self.p90.is_some()
+    }
+
+    /// The final rate is that of the second half of the step. If the overload began later, or exhausted the clients, it is the
+    /// rate at which the backlog drained.
+    pub(crate) fn throughput(
+        &self,
+        backlog: Backlog,
+        has_workflows: bool,
+        success_ratio: f64,
+    ) -> Option<Throughput> {
+        let (arrival_period, drain_time) = (self.arrival_period?, self.drain_time?);
+        let is_late = backlog.baseline < LATE_OVERLOAD_RATIO * backlog.pending;
+        // Think times delay the last response of a workflow.
+        let has_drain_rate = !has_workflows && drain_time > MIN_DRAIN_SECONDS;
+        let response_rate = match has_drain_rate && (is_late || backlog.all_clients_busy()) {
+            // The last request is due one interval before the end of the arrivals.
+            true => self.unanswered / (drain_time + 1.0 / backlog.rate),
+            // The number of requests in flight varies by one even at a constant latency.
+            false => backlog.rate - (backlog.growth() - 1.0).max(0.0) / (arrival_period / 2.0),
+        };
+        let final_rate = response_rate * success_ratio;
+        (final_rate > 0.0).then_some(Throughput {
+            count: (backlog.rate * arrival_period - backlog.pending) * success_ratio,
+            seconds: arrival_period,
+            final_rate,
+        })
     }
 }
 

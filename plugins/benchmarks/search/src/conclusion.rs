@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{StepResult, dimension::Dimension};
+use crate::{dimension::Dimension, steps::StepResult, sustained_rate::UnconfirmedPass};
 
 /// The reason why a search stopped before it reached the requested precision.
 #[derive(Clone, Debug)]
@@ -33,6 +33,7 @@ pub(crate) fn conclude(
     lowest_failed: Option<(f64, StepResult)>,
     diagnosis: Option<&run::Diagnosis>,
     early_stop: Option<EarlyStop>,
+    unconfirmed: Option<UnconfirmedPass>,
     is_conclusive: bool,
 ) -> Verdict {
     let describe_failures = |step: &StepResult| step.failures.join(", ");
@@ -46,6 +47,12 @@ pub(crate) fn conclude(
             diagnosis.breakdown, diagnosis.explanation
         )
     });
+    if let Some(pass) = unconfirmed.filter(|_| !is_conclusive) {
+        return Verdict::failed(format!(
+            "inconclusive: {} {unit} passed, but may have relied on a burst, because overloaded steps finished only {:.1} {unit}{bottleneck}{stop_note}",
+            pass.rate, pass.sustained_rate
+        ));
+    }
     let Some((passed_rate, _)) = highest_passed else {
         return Verdict::failed(match lowest_failed {
             Some((rate, step)) => format!(

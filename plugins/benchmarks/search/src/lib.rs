@@ -2,7 +2,8 @@
 //! pass.
 //!
 //! ```text
-//! rate_bisection (picks the next rate) → step (runs and evaluates a load at that rate) → bottleneck (diagnoses the lowest failing step)
+//! rate_bisection (picks the next rate) → sustained_rate (lengthens a step that a burst could pass)
+//!     → steps (runs and evaluates a load at that rate) → bottleneck (diagnoses the lowest failing step)
 //! ```
 //!
 //! Each step is an open-loop load over connections that were warmed up for a second. The rate doubles while all
@@ -26,6 +27,7 @@ mod bottleneck;
 mod conclusion;
 mod condition_wait;
 mod config;
+mod controller_steps;
 mod creation_rate;
 mod dimension;
 mod forbidden;
@@ -38,6 +40,9 @@ mod replicas;
 mod request_rate_step;
 mod scale_step;
 mod step_loop;
+mod steps;
+mod sustained_rate;
+mod throughput;
 mod watchers;
 mod workflow_timing;
 
@@ -52,32 +57,10 @@ use crate::{
     object_rate_step::ObjectSteps,
     pod_workload::Pods,
     step_loop::search,
+    steps::Steps,
 };
 
 const DEFAULT_OPERATOR_THRESHOLD: &str = "create_to_ready p99 < 5s";
-
-/// The result of one step.
-#[derive(Clone, Debug)]
-pub(crate) struct StepResult {
-    /// The reasons why the step failed. Empty if it passed.
-    failures: Vec<String>,
-    /// The reasons in `failures` that are only inconclusive thresholds.
-    inconclusive: Vec<String>,
-    /// Whether objects are missing, which makes a retry expensive.
-    is_incomplete: bool,
-    /// Whether the step was long enough that its failure needs no retry.
-    is_long: bool,
-    /// By how much the step extended itself.
-    added_seconds: f64,
-    evidence: bottleneck::Evidence,
-}
-
-impl StepResult {
-    /// Returns true if the step did not pass, although nothing in it failed.
-    fn is_inconclusive(&self) -> bool {
-        !self.failures.is_empty() && self.failures == self.inconclusive
-    }
-}
 
 struct Search;
 
@@ -98,32 +81,7 @@ impl Benchmark for Search {
         }
         match (&config.profile, &config.pod, &config.operator) {
             (None, None, Some(file)) => search_operator(&context, file, &config),
-            (Some(profile), None, None) => {
-                let load = request_rate_step::RequestWorkload::new(profile, &config)?;
-                register_thresholds(load.thresholds())?;
-                let first_rate = config.from.min(config.to);
-                load.validate(first_rate)?;
-                warn_before_start(load.short_step_warning(first_rate));
-                if context.dry_run {
-                    load.declare_highest_step(config.to);
-                    findings::info(code::DRY_RUN, &load.describe_plan());
-                    return Ok(Verdict::passed("no requests were sent"));
-                }
-                run::start_setup();
-                let dimension = if load.has_workflows() {
-                    ITERATIONS
-                } else {
-                    REQUESTS
-                };
-                search(
-                    &config,
-                    dimension,
-                    Some(&load.connection_check),
-                    |rate| load.total_step_seconds(rate) as f64,
-                    |rate| load.short_step_warning(rate),
-                    |rate, name| load.run_step(rate, name),
-                )
-            }
+            (Some(profile), None, None) => search_requests(&context, profile, &config),
             (None, Some(pod), None) => search_pods(&context, pod, &config),
             _ => Err(Failure::invalid_config(
                 "profile",
@@ -146,6 +104,30 @@ fn declare_objects(context: &RunContext, manifest: &Value, deletion: &str) {
     cluster::create_namespace(&namespace, &[]).ok();
     let kind = Kind::from(&workload::manifest::Kind::from_manifest(manifest));
     Need::Required.declare(&["create", "list", "watch", deletion], &kind, &namespace);
+}
+
+/// Searches for the highest rate of the requests or the workflows of a profile.
+fn search_requests(
+    context: &RunContext,
+    profile: &Value,
+    config: &Config,
+) -> Result<Verdict, Failure> {
+    let load = request_rate_step::RequestWorkload::new(profile, config)?;
+    register_thresholds(load.thresholds())?;
+    let first_rate = config.from.min(config.to);
+    load.validate(first_rate)?;
+    warn_before_start(load.short_step_warning(first_rate));
+    if context.dry_run {
+        load.declare_highest_step();
+        findings::info(code::DRY_RUN, &load.describe_plan());
+        return Ok(Verdict::passed("no requests were sent"));
+    }
+    run::start_setup();
+    let dimension = match load.has_workflows() {
+        true => ITERATIONS,
+        false => REQUESTS,
+    };
+    search(config, dimension, &load)
 }
 
 /// Searches for the highest rate at which a controller reconciles the objects of an operator file.
@@ -173,8 +155,8 @@ fn search_operator(
         return Ok(Verdict::passed("nothing was created"));
     }
     run::apply_setup()?;
-    let steps = ObjectSteps::new(workload, thresholds, config, "object", MAX_OBJECTS);
-    search_objects(config, OBJECTS, &steps, || Ok(()))
+    let steps = ObjectSteps::new(workload, thresholds, config, None, MAX_OBJECTS);
+    search_objects(config, OBJECTS, &steps)
 }
 
 /// Searches for the highest rate at which copies of a pod start.
@@ -200,7 +182,7 @@ fn search_pods(context: &RunContext, pod: &Value, config: &Config) -> Result<Ver
     let capacity = pods.prepare()?;
     let workload = pods.workload(context, thresholds.clone())?;
     run::start_measurement();
-    let steps = ObjectSteps::new(workload, thresholds, config, "pod", capacity);
+    let steps = ObjectSteps::new(workload, thresholds, config, Some(pods), capacity);
     let dimension = match capacity < MAX_OBJECTS && steps.max_rate() < config.to {
         true => Dimension {
             upper_bound_hint: NO_CAPACITY_HINT,
@@ -208,32 +190,19 @@ fn search_pods(context: &RunContext, pod: &Value, config: &Config) -> Result<Ver
         },
         false => PODS,
     };
-    search_objects(config, dimension, &steps, || pods.delete())
+    search_objects(config, dimension, &steps)
 }
 
 fn search_objects(
     config: &Config,
     dimension: Dimension,
     steps: &ObjectSteps,
-    after_step: impl Fn() -> Result<(), Failure>,
 ) -> Result<Verdict, Failure> {
     let config = Config {
         to: config.to.min(steps.max_rate()),
         ..config.clone()
     };
-    let run_step = |rate, name: &str| {
-        let result = steps.run_step(rate, name)?;
-        after_step()?;
-        Ok(result)
-    };
-    search(
-        &config,
-        dimension,
-        None,
-        |rate| steps.step_seconds(rate),
-        |_| None,
-        run_step,
-    )
+    search(&config, dimension, steps)
 }
 
 /// Searches for the highest number of nodes, watchers or objects at which all thresholds pass.
@@ -245,7 +214,7 @@ fn search_growth(
     let mut workload = scale_step::GrowthWorkload::new(context, grow, config)?;
     register_thresholds(workload.thresholds())?;
     workload.validate()?;
-    warn_before_start(workload.short_step_warning());
+    warn_before_start(workload.short_step_warning(config.from));
     if context.dry_run {
         findings::info(code::DRY_RUN, &workload.describe_plan());
         match grow {
@@ -266,14 +235,7 @@ fn search_growth(
         unit: "count",
         upper_bound_hint: RAISE_TO_HINT,
     };
-    search(
-        config,
-        dimension,
-        workload.connection_check(),
-        |_| workload.total_step_seconds() as f64,
-        |_| workload.short_step_warning(),
-        |size, name| workload.run_step(size, name),
-    )
+    search(config, dimension, &workload)
 }
 
 /// Logs the warning, because a finding would appear only after the search.

@@ -8,8 +8,8 @@
 //! 2. Once the bounds are close, the lowest failing rate is retried until it has `MARGIN_TO_CONFIRM`. The highest passing
 //!    rate must pass again before and after each of these tries, which shows that the machine was not stalled.
 //!
-//! Two outcomes are exceptions. An `Incomplete` step may have waited for minutes, so it skips rule 1, and needs only
-//! `MARGIN_TO_BISECT` in rule 2. A `Confirmed` step was longer than usual, and is not retried.
+//! Two outcomes are exceptions. `FailedSlowly` skips rule 1, and needs only `MARGIN_TO_BISECT` in rule 2. `FailedFinally` is not
+//! retried.
 
 /// The lowest rate to try. A threshold that fails at 1 req/s does not depend on the rate.
 const MIN_RATE: f64 = 1.0;
@@ -33,10 +33,10 @@ pub(crate) enum StepOutcome {
     Passed,
     /// A threshold failed.
     Failed,
-    /// Objects are missing, which makes a retry expensive.
-    Incomplete,
-    /// A longer step failed, so the rate needs no retry.
-    Confirmed,
+    /// The step took so long to fail that a retry is expensive.
+    FailedSlowly,
+    /// A stall cannot explain the failure, so the rate needs no retry.
+    FailedFinally,
 }
 
 /// The outcomes of all tries at one rate.
@@ -53,7 +53,7 @@ impl Tally {
         self.last_outcome = Some(outcome);
         match outcome {
             StepOutcome::Passed => self.passes += 1,
-            StepOutcome::Failed | StepOutcome::Incomplete | StepOutcome::Confirmed => {
+            StepOutcome::Failed | StepOutcome::FailedSlowly | StepOutcome::FailedFinally => {
                 self.failures += 1
             }
         }
@@ -65,7 +65,7 @@ impl Tally {
     }
 
     fn is_confirmed(&self) -> bool {
-        self.last_outcome == Some(StepOutcome::Confirmed)
+        self.last_outcome == Some(StepOutcome::FailedFinally)
     }
 
     /// Returns true if this failing rate must be retried to reach `margin`.
@@ -182,18 +182,23 @@ impl RateSearch {
 
     /// Returns the next rate to try, or `None` if the search has converged or cannot find a result.
     pub(crate) fn next(&self) -> Option<f64> {
+        self.next_with(self.untried_rate())
+    }
+
+    /// Like [`Self::next`], but the caller chooses the rate that narrows the bounds. With `None`, only retries remain.
+    pub(crate) fn next_with(&self, untried_rate: Option<f64>) -> Option<f64> {
         if self.is_unstable() {
             return None;
         }
         let Some(upper) = self.upper_bound() else {
-            return self.untried_rate();
+            return untried_rate;
         };
-        let is_expensive = upper.last_outcome == Some(StepOutcome::Incomplete);
+        let is_expensive = upper.last_outcome == Some(StepOutcome::FailedSlowly);
         if self.is_unconfirmed() && !is_expensive {
             return Some(upper.rate);
         }
-        if let Some(rate) = self.untried_rate() {
-            return Some(rate);
+        if untried_rate.is_some() {
+            return untried_rate;
         }
         // The bounds cannot be narrowed further, so only their confirmation remains.
         if upper.is_confirmed() {
@@ -222,7 +227,7 @@ impl RateSearch {
     }
 
     /// Returns an untried rate that narrows the bounds, if there is one.
-    fn untried_rate(&self) -> Option<f64> {
+    pub(crate) fn untried_rate(&self) -> Option<f64> {
         let next = match (self.highest_passed(), self.lowest_failed()) {
             (None, None) => self.from,
             (Some(passed), None) if passed < self.to => (passed * 2.0).min(self.to),
@@ -232,10 +237,14 @@ impl RateSearch {
             }
             _ => return None,
         };
-        let next = round_rate(next, self.precision);
-        let next = if self.is_integer { next.round() } else { next };
+        let next = self.round(next);
         let is_new = self.highest_passed() != Some(next) && self.lowest_failed() != Some(next);
         is_new.then_some(next)
+    }
+
+    pub(crate) fn round(&self, rate: f64) -> f64 {
+        let rate = round_rate(rate, self.precision);
+        if self.is_integer { rate.round() } else { rate }
     }
 }
 

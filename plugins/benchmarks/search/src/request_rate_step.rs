@@ -1,26 +1,27 @@
 //! A search step that sends requests at a fixed rate.
 //!
-//! `timing` decides how long a step lasts, and `profile` writes the step's load profile. A step fails if a threshold fails, if
-//! workflow iterations do not finish, or if its backlog grows.
+//! `timing` decides how long a step lasts, `profile` writes its load profile, and `evaluation` decides whether it has passed.
 
+mod evaluation;
 mod profile;
 mod timing;
 
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 
 use kperf_sdk::benchmark::prelude::*;
-use thresholds::{Evaluation, Period, evaluate, has_options, is_on_workflows, latency_bound};
+use thresholds::{Evaluation, Period, has_options, latency_bound};
 
 use self::{
+    evaluation::LoadEvaluator,
     profile::{ProfileTemplate, StepProfile},
     timing::{Arrivals, StepPlan, StepTiming},
 };
 use crate::{
-    Config, StepResult,
-    backlog::{Backlog, StepValues, is_latency_rising, is_queued},
-    bottleneck::{Evidence, Symptom, checkpoint},
-    forbidden::ForbiddenCheck,
+    Config,
+    backlog::StepValues,
+    bottleneck::checkpoint,
     replicas::ConnectionCheck,
+    steps::{NextStep, StepResult, Steps},
     workflow_timing::WorkflowTiming,
 };
 
@@ -34,14 +35,12 @@ const DEFAULT_WORKFLOW_THRESHOLD: &str = "workflow_error_ratio < 0.1%";
 pub(crate) struct RequestWorkload {
     template: ProfileTemplate,
     timing: StepTiming,
+    evaluator: LoadEvaluator,
     thresholds: Vec<String>,
-    /// `None` if the profile has only single requests.
-    workflows: Option<WorkflowTiming>,
+    /// The upper bound of the search.
+    highest_rate: f64,
     is_first_step: Cell<bool>,
-    forbidden_check: ForbiddenCheck,
-    pub(crate) connection_check: ConnectionCheck,
-    /// The rates of the steps whose backlog grew, but by too few requests to fail them.
-    uncertain_rates: RefCell<Vec<f64>>,
+    connection_check: ConnectionCheck,
 }
 
 impl RequestWorkload {
@@ -61,12 +60,11 @@ impl RequestWorkload {
         Ok(Self {
             template: ProfileTemplate::new(profile, config, iteration, max_latency),
             timing: StepTiming::new(config, &thresholds, max_iteration, is_poisson),
+            evaluator: LoadEvaluator::new(workflows, &thresholds),
             thresholds,
-            workflows,
+            highest_rate: config.to,
             is_first_step: Cell::new(true),
-            forbidden_check: ForbiddenCheck::default(),
             connection_check: ConnectionCheck::default(),
-            uncertain_rates: RefCell::default(),
         })
     }
 
@@ -76,7 +74,7 @@ impl RequestWorkload {
 
     /// Returns true if the rate counts whole workflows.
     pub(crate) fn has_workflows(&self) -> bool {
-        self.workflows.is_some()
+        self.evaluator.has_workflows()
     }
 
     /// Returns the rate in the profile, or 0 if it has none.
@@ -98,8 +96,8 @@ impl RequestWorkload {
 
     /// Declares the step with the most requests in a dry run. `$index` restarts in each step, so this step addresses the
     /// objects of all the others.
-    pub(crate) fn declare_highest_step(&self, rate: f64) {
-        let step = self.timing.plan(rate);
+    pub(crate) fn declare_highest_step(&self) {
+        let step = self.timing.plan(self.highest_rate);
         let is_first_step = false;
         let mut profile = self.template.render(step, is_first_step);
         if let Some(requests) = self.timing.max_requests_of_slower_step(step) {
@@ -127,39 +125,13 @@ impl RequestWorkload {
         self.timing.plan(rate).seconds
     }
 
-    /// Like [`Self::step_seconds`], but includes the repetition of a step with Poisson arrivals.
-    pub(crate) fn total_step_seconds(&self, rate: f64) -> u64 {
-        let step = self.timing.plan(rate);
-        match step.arrivals {
-            Arrivals::PoissonThenUniform => 2 * step.seconds,
-            Arrivals::PoissonOnly | Arrivals::Uniform => step.seconds,
+    fn plan(&self, step: NextStep) -> StepPlan {
+        let plan = self.timing.plan(step.rate);
+        let long_seconds = step.long_seconds.unwrap_or(0.0).ceil() as u64;
+        StepPlan {
+            seconds: plan.seconds.max(long_seconds),
+            ..plan
         }
-    }
-
-    /// Returns a warning if a step at `rate` is too short for its thresholds, or was too short to rule out an overload.
-    pub(crate) fn short_step_warning(&self, rate: f64) -> Option<String> {
-        let step = self.timing.plan(rate);
-        let is_uncertain = self.uncertain_rates.borrow().contains(&rate);
-        self.timing.warning(step).or_else(|| {
-            is_uncertain.then(|| {
-                format!(
-                    "the backlog grew slightly at {rate}/s, and a step of {} s cannot distinguish that from noise, \
-                     so the capacity may be lower; raise --step",
-                    step.seconds
-                )
-            })
-        })
-    }
-
-    /// Sends requests at `rate`, and evaluates the thresholds.
-    pub(crate) fn run_step(&self, rate: f64, name: &str) -> Result<StepResult, Failure> {
-        let step = self.timing.plan(rate);
-        let is_first_step = self.is_first_step.replace(false);
-        let result = self.run_load(name, step, &self.template.render(step, is_first_step))?;
-        if result.failures.is_empty() && step.arrivals == Arrivals::PoissonThenUniform {
-            return self.repeat_with_uniform_arrivals(name, step);
-        }
-        Ok(result)
     }
 
     fn repeat_with_uniform_arrivals(
@@ -190,38 +162,7 @@ impl RequestWorkload {
         profile: &StepProfile,
     ) -> Result<StepResult, Failure> {
         let (outcome, evaluation) = self.measure(name, profile)?;
-        self.forbidden_check
-            .after_step(name, &outcome, &evaluation)?;
-        let values = StepValues::from_evaluated(&evaluation.values);
-        evaluation.ensure_measured(outcome.is_completed() && values.has_samples())?;
-        let mut failures = evaluation.failures.clone();
-        if failures.is_empty() && self.has_unfinished_iterations(name)? {
-            failures.push("workflow iterations did not finish".to_owned());
-        }
-        // The repetition of a step decides whether its backlog grows.
-        if failures.is_empty() && step.arrivals != Arrivals::PoissonThenUniform {
-            failures.extend(self.check_backlog(step, &values));
-        }
-        let symptom = if failures.is_empty() || evaluation.is_component_failure() {
-            Symptom::Other
-        } else if evaluation.is_error_failure {
-            Symptom::FailedRequests
-        } else {
-            Symptom::SlowRequests
-        };
-        Ok(StepResult {
-            evidence: Evidence {
-                part: name.to_owned(),
-                symptom,
-                has_inconclusive_thresholds: evaluation.is_inconclusive(),
-                object_latencies: Vec::new(),
-            },
-            failures,
-            inconclusive: evaluation.inconclusive,
-            is_incomplete: false,
-            is_long: false,
-            added_seconds: 0.0,
-        })
+        self.evaluator.evaluate(name, step, &outcome, evaluation)
     }
 
     /// Sends a load, and evaluates the thresholds and [`StepValues::EXPRESSIONS`]. Fails if anything but a threshold ends the
@@ -260,36 +201,46 @@ impl RequestWorkload {
         }
         Ok((outcome, evaluation))
     }
+}
 
-    /// Returns a failure if the server did not keep up.
-    fn check_backlog(&self, step: StepPlan, values: &StepValues) -> Option<String> {
-        let StepPlan { rate, seconds, .. } = step;
-        let backlog = Backlog::new(values, rate, seconds as f64);
-        // Think times delay the last response of a workflow, whatever the latency.
-        let is_rising = !self.has_workflows() && is_latency_rising(values, backlog);
-        let is_poisson = step.arrivals == Arrivals::PoissonOnly;
-        let is_queued = is_queued(values, backlog, self.workflows, is_poisson);
-        if is_queued && backlog.may_be_growing() {
-            self.uncertain_rates.borrow_mut().push(rate);
+impl Steps for RequestWorkload {
+    fn expected_seconds(&self, step: NextStep) -> f64 {
+        let plan = self.plan(step);
+        match plan.arrivals {
+            Arrivals::PoissonThenUniform => 2.0 * plan.seconds as f64,
+            Arrivals::PoissonOnly | Arrivals::Uniform => plan.seconds as f64,
         }
-        let is_overloaded =
-            backlog.all_clients_busy() || is_queued && (backlog.is_growing() || is_rising);
-        is_overloaded.then(|| {
-            format!(
-                "the request backlog is growing ({:.2} s of added delay after {seconds} s)",
-                backlog.added_delay()
-            )
-        })
     }
 
-    /// Returns whether a step has unfinished iterations that count against none of the user's thresholds.
-    fn has_unfinished_iterations(&self, step: &str) -> Result<bool, Failure> {
-        if !self.has_workflows() || self.thresholds.iter().any(|text| is_on_workflows(text)) {
-            return Ok(false);
+    fn run(&self, step: NextStep, name: &str) -> Result<StepResult, Failure> {
+        let plan = self.plan(step);
+        let is_first_step = self.is_first_step.replace(false);
+        let result = self.run_load(name, plan, &self.template.render(plan, is_first_step))?;
+        if result.failures.is_empty() && plan.arrivals == Arrivals::PoissonThenUniform {
+            return self.repeat_with_uniform_arrivals(name, plan);
         }
-        // An unfinished iteration counts as a failure for every reason, and no other failure has this reason.
-        let threshold = r#"workflow_failed{reason="unfinished"} == 0"#.to_owned();
-        Ok(!evaluate(step, &[threshold], &[])?.failures.is_empty())
+        Ok(result)
+    }
+
+    /// No step may address more objects than [`RequestWorkload::declare_highest_step`] has declared.
+    fn length_limit(&self, step: NextStep) -> Option<&'static str> {
+        if !self.template.uses_index() {
+            return None;
+        }
+        let highest = self.timing.plan(self.highest_rate);
+        let declared = self.timing.max_requests_of_slower_step(highest);
+        (self.plan(step).requests() > declared.unwrap_or(highest.requests())).then_some(
+            "a step that outlasts the burst would send more requests than the step at --to; raise --to",
+        )
+    }
+
+    fn short_step_warning(&self, rate: f64) -> Option<String> {
+        let plan = self.timing.plan(rate);
+        (self.timing.warning(plan)).or_else(|| self.evaluator.warning(plan))
+    }
+
+    fn connection_check(&self) -> Option<&ConnectionCheck> {
+        Some(&self.connection_check)
     }
 }
 

@@ -10,12 +10,13 @@ use operator_workload::MeanLatency;
 use thresholds::{Period, has_options, is_on, is_on_components, is_on_servers};
 
 use crate::{
-    Config, StepResult,
+    Config,
     bottleneck::{Evidence, Symptom, checkpoint},
     condition_wait::Wait,
     names::metric,
     replicas::ConnectionCheck,
     request_rate_step::{RequestWorkload, max_latency_seconds},
+    steps::{NextStep, StepResult, Steps},
     watchers::{MAX_WATCH_SECONDS, start_watches, validate_watcher, watch_failures},
 };
 
@@ -139,24 +140,6 @@ impl<'c> GrowthWorkload<'c> {
             .map_or(self.thresholds, RequestWorkload::thresholds)
     }
 
-    /// Returns how long to measure at each size, in seconds, including a repetition of the load.
-    pub(crate) fn total_step_seconds(&self) -> u64 {
-        let load = self.load.as_ref();
-        load.map_or(self.min_step_seconds, |load| {
-            load.total_step_seconds(load.profile_rate())
-        })
-    }
-
-    pub(crate) fn connection_check(&self) -> Option<&ConnectionCheck> {
-        self.load.as_ref().map(|load| &load.connection_check)
-    }
-
-    /// See [`RequestWorkload::short_step_warning`].
-    pub(crate) fn short_step_warning(&self) -> Option<String> {
-        let load = self.load.as_ref()?;
-        load.short_step_warning(load.profile_rate())
-    }
-
     /// Has the host compile the watchers' generator, or creates the namespace for the objects and detects whether their
     /// kind is namespaced.
     pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
@@ -178,7 +161,7 @@ impl<'c> GrowthWorkload<'c> {
     }
 
     /// Scales to `size`, and evaluates the thresholds at that size.
-    pub(crate) fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
+    fn run_step(&self, size: f64, name: &str) -> Result<StepResult, Failure> {
         let size = size as u64;
         checkpoint()?;
         // A load has its own period, and its thresholds do not apply if it is not sent.
@@ -207,7 +190,7 @@ impl<'c> GrowthWorkload<'c> {
         if let Some(load) = &self.load
             && failures.is_empty()
         {
-            return load.run_step(load.profile_rate(), name);
+            return load.run(NextStep::usual(load.profile_rate()), name);
         }
         period.stop();
         checkpoint()?;
@@ -235,6 +218,7 @@ impl<'c> GrowthWorkload<'c> {
                     class: String::new(),
                     seconds,
                     is_segment: true,
+                    ..MeanLatency::default()
                 }));
             failures = evaluation.failures;
         }
@@ -242,7 +226,8 @@ impl<'c> GrowthWorkload<'c> {
             failures,
             inconclusive: evaluation.inconclusive,
             is_incomplete,
-            is_long: false,
+            is_extended: false,
+            throughput: None,
             added_seconds: 0.0,
             evidence,
         })
@@ -434,6 +419,32 @@ impl<'c> GrowthWorkload<'c> {
     }
 }
 
+impl Steps for GrowthWorkload<'_> {
+    fn expected_seconds(&self, _step: NextStep) -> f64 {
+        let load = self.load.as_ref();
+        load.map_or(self.min_step_seconds as f64, |load| {
+            load.expected_seconds(NextStep::usual(load.profile_rate()))
+        })
+    }
+
+    fn run(&self, step: NextStep, name: &str) -> Result<StepResult, Failure> {
+        Ok(StepResult {
+            // The throughput of the load does not limit a count.
+            throughput: None,
+            ..self.run_step(step.rate, name)?
+        })
+    }
+
+    fn short_step_warning(&self, _count: f64) -> Option<String> {
+        let load = self.load.as_ref()?;
+        load.short_step_warning(load.profile_rate())
+    }
+
+    fn connection_check(&self) -> Option<&ConnectionCheck> {
+        self.load.as_ref()?.connection_check()
+    }
+}
+
 /// Runs the load of a step while `size` watchers are open. Failed watches fail the step too.
 fn run_load_with_watchers(
     load: &RequestWorkload,
@@ -442,7 +453,7 @@ fn run_load_with_watchers(
     name: &str,
 ) -> Result<StepResult, Failure> {
     let phase = start_watches(config, size, MAX_WATCH_SECONDS, &format!("beside {name}"))?;
-    let step = load.run_step(load.profile_rate(), name);
+    let step = load.run(NextStep::usual(load.profile_rate()), name);
     let seconds = load.step_seconds(load.profile_rate());
     let mut watch_errors = watch_failures(&phase.stop()?, seconds);
     let mut step = step?;
@@ -456,6 +467,7 @@ fn is_scraped(threshold: &str) -> bool {
 
 /// Reports the latency from the creation of each object to its condition. The first `existing` objects are not timed.
 fn report_latencies(tracker: &Tracker, existing: usize, step: &str) {
+    tracker.report_results(&[Label::from(("part", step))], "reached");
     let objects = Vec::from_iter(tracker.all_records().skip(existing));
     let arrivals_ns = Vec::from_iter(objects.iter().map(ObjectRecord::arrival_ns));
     let samples = objects

@@ -3,12 +3,14 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
-    Config, StepResult, bottleneck,
+    Config, bottleneck,
     conclusion::{EarlyStop, conclude},
     dimension::Dimension,
     names::{code, metric},
-    rate_bisection::{RateSearch, StepOutcome},
+    rate_bisection::RateSearch,
     replicas::ConnectionCheck,
+    steps::{NextStep, StepResult, Steps},
+    sustained_rate::SustainedSearch,
 };
 
 /// The host truncates labels to 256 bytes, even within a word.
@@ -55,51 +57,49 @@ impl TimeBudget {
         let start_ns = run::now_ns();
         let result = step()?;
         let elapsed_ns = run::now_ns().saturating_sub(start_ns);
-        self.overhead_ns =
-            elapsed_ns.saturating_sub(planned_ns + (result.added_seconds * 1e9) as u64);
+        let expected_ns = planned_ns.saturating_add_signed((result.added_seconds * 1e9) as i64);
+        self.overhead_ns = elapsed_ns.saturating_sub(expected_ns);
         Ok(result)
     }
 }
 
-/// Searches for the highest rate at which `run_step` passes. `step_seconds` returns the duration of a step at a given
-/// rate, and `short_step_warning` explains why a pass at that rate is unreliable.
-/// `connections` is `None` if the search sends no load.
+/// Searches for the highest rate at which the steps of `workload` pass.
 pub(crate) fn search(
     config: &Config,
     dimension: Dimension,
-    connections: Option<&ConnectionCheck>,
-    step_seconds: impl Fn(f64) -> f64,
-    short_step_warning: impl Fn(f64) -> Option<String>,
-    run_step: impl Fn(f64, &str) -> Result<StepResult, Failure>,
+    workload: &impl Steps,
 ) -> Result<Verdict, Failure> {
     let unit = dimension.display_unit;
-    let mut rate_search = RateSearch::new(config.from, config.to, config.precision);
+    let mut bisection = RateSearch::new(config.from, config.to, config.precision);
     if config.grow.is_some() {
-        rate_search = rate_search.integers_only();
+        bisection = bisection.integers_only();
     }
+    let mut search = SustainedSearch::new(bisection, config.step_seconds as f64);
     let mut steps: Vec<Attempt> = Vec::new();
     let mut budget = TimeBudget::new(config.timeout_seconds);
     let mut early_stop = None;
-    while let Some(rate) = rate_search.next() {
-        let planned_ns = (step_seconds(rate) * 1e9) as u64;
+    while let Some(step) = search.next() {
+        let rate = step.rate;
+        if let Some(reason) = step.long_seconds.and_then(|_| workload.length_limit(step)) {
+            early_stop = Some(EarlyStop::Exhausted(reason));
+            break;
+        }
+        let expected_seconds = workload.expected_seconds(step);
+        let planned_ns = (expected_seconds * 1e9) as u64;
         // Always run the first step, so that there is at least one result.
         if !steps.is_empty() && !budget.has_time(planned_ns) {
             early_stop = Some(TIMED_OUT);
             break;
         }
-        let attempt_suffix = attempt_suffix(&steps, rate);
-        let name = match dimension.step_suffix {
-            "" => format!("{rate} {unit}{attempt_suffix}"),
-            suffix => format!("{rate}{suffix}{attempt_suffix}"),
-        };
-        run::progress(&format!("{rate} {unit}{attempt_suffix}"), 0, 0);
-        run::monitor(&name, &config.limits)?;
-        let result = match budget.measure(planned_ns, || run_step(rate, &name)) {
+        let suffix = attempt_suffix(&steps, step);
+        let attempt = || run_step(workload, step, dimension, &suffix, &config.limits);
+        let result = match budget.measure(planned_ns, attempt) {
             Ok(result) => result,
             // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise
             // the search has no result.
             Err(failure)
-                if rate_search.highest_passed().is_some()
+                if search.bounds().highest_passed().is_some()
+                    || search.unconfirmed_pass().is_some()
                     || failure.code == "not-measured"
                     || failure.code == "invalid-config" && !steps.is_empty() =>
             {
@@ -109,62 +109,91 @@ pub(crate) fn search(
             }
             Err(failure) => return Err(failure),
         };
-        let outcome = step_outcome(&result);
-        rate_search.record(rate, outcome);
-        report_step(&name, rate, dimension.unit, &result);
-        steps.push((rate, result));
-        if outcome == StepOutcome::Passed && rate_search.highest_passed() == Some(rate) {
-            run::conclude_from(&name);
+        search.record(result.finished(step, expected_seconds));
+        let highest_passed = search.bounds().highest_passed();
+        if result.failures.is_empty() && highest_passed == Some(rate) {
+            run::conclude_from(&step_name(rate, dimension, &suffix));
         }
+        steps.push((rate, result));
         // This description is shown as the result if the user interrupts the search.
-        if let Some(rate) = rate_search.highest_passed() {
-            run::describe(&format!("search: passed at {rate} {unit}"));
+        match (highest_passed, search.unconfirmed_pass()) {
+            (Some(rate), _) => run::describe(&format!("search: passed at {rate} {unit}")),
+            (None, Some(_)) => run::describe("search: no rate is confirmed yet"),
+            (None, None) => {}
         }
     }
-    if rate_search.is_unstable() {
+    if search.bounds().is_unstable() {
         early_stop = Some(UNSTABLE);
     }
-    report_result(
-        &rate_search,
-        &steps,
-        early_stop,
-        dimension,
-        connections,
-        short_step_warning,
-    )
+    if let Some(step) = lighter_step(&search.bounds(), workload)
+        && early_stop.is_none()
+        && budget.has_time((workload.expected_seconds(step) * 1e9) as u64)
+    {
+        // The capacity is known, so an error in this step only leaves its cause undecided.
+        run_step(workload, step, dimension, ", lighter", &config.limits).ok();
+    }
+    report_result(&search, &steps, early_stop, dimension, workload)
+}
+
+fn run_step(
+    workload: &impl Steps,
+    step: NextStep,
+    dimension: Dimension,
+    suffix: &str,
+    thresholds: &[String],
+) -> Result<StepResult, Failure> {
+    let (rate, unit) = (step.rate, dimension.display_unit);
+    let name = step_name(rate, dimension, suffix);
+    run::progress(&format!("{rate} {unit}{suffix}"), 0, 0);
+    run::monitor(&name, thresholds)?;
+    let result = workload.run(step, &name)?;
+    report_step(&name, rate, dimension.unit, &result);
+    Ok(result)
+}
+
+fn step_name(rate: f64, dimension: Dimension, suffix: &str) -> String {
+    match dimension.step_suffix {
+        "" => format!("{rate} {}{suffix}", dimension.display_unit),
+        unit => format!("{rate}{unit}{suffix}"),
+    }
+}
+
+/// Returns a step at half of the capacity, if the cause of a slow controller depends on a comparison with it.
+fn lighter_step(bounds: &RateSearch, workload: &impl Steps) -> Option<NextStep> {
+    // A step with a given length is never extended, and has at least the usual length.
+    let step = NextStep {
+        long_seconds: Some(0.0),
+        ..NextStep::usual(bounds.round(bounds.highest_passed()? / 2.0))
+    };
+    (workload
+        .controller_steps()?
+        .need_lighter_step(bounds.lowest_failed()?))
+    .then_some(step)
 }
 
 /// Distinguishes the names of repeated steps at one rate.
-fn attempt_suffix(steps: &[Attempt], rate: f64) -> String {
-    match steps
-        .iter()
-        .filter(|(step_rate, _)| step_rate.total_cmp(&rate).is_eq())
-        .count()
-    {
+fn attempt_suffix(steps: &[Attempt], step: NextStep) -> String {
+    let earlier = steps.iter().filter(|(rate, _)| *rate == step.rate);
+    let attempt = match earlier.count() {
         0 => String::new(),
         1 => " again".to_owned(),
         attempts => format!(", try {}", attempts + 1),
-    }
-}
-
-fn step_outcome(result: &StepResult) -> StepOutcome {
-    match result {
-        passed if passed.failures.is_empty() => StepOutcome::Passed,
-        failed if failed.is_long && !failed.is_inconclusive() => StepOutcome::Confirmed,
-        failed if failed.is_incomplete => StepOutcome::Incomplete,
-        _ => StepOutcome::Failed,
+    };
+    match step.long_seconds {
+        Some(_) => format!("{attempt}, long"),
+        None => attempt,
     }
 }
 
 /// Reports the bounds of a finished search, the diagnosis of its lowest failing step, and its caveats.
 fn report_result(
-    rate_search: &RateSearch,
+    search: &SustainedSearch,
     steps: &[Attempt],
     early_stop: Option<EarlyStop>,
     dimension: Dimension,
-    connections: Option<&ConnectionCheck>,
-    short_step_warning: impl Fn(f64) -> Option<String>,
+    workload: &impl Steps,
 ) -> Result<Verdict, Failure> {
+    let rate_search = search.bounds();
     // A search that has run out of time or steps still has a result if its bounds are close enough.
     let established = match early_stop {
         Some(EarlyStop::Exhausted(_)) => rate_search.established_range(),
@@ -191,7 +220,13 @@ fn report_result(
         .map(|(_, step)| &step.evidence)
         .collect();
     let baseline = highest_passed.as_ref().map(|(_, step)| &step.evidence);
-    let (diagnosed_index, diagnosis) = bottleneck::diagnose(&evidence, baseline)?.unzip();
+    let (diagnosed_index, mut diagnosis) = bottleneck::diagnose(&evidence, baseline)?.unzip();
+    if let Some(controller) = workload.controller_steps()
+        && let Some((rate, step)) = failed_steps.last()
+        && let Some(diagnosis) = &mut diagnosis
+    {
+        controller.explain(*rate, &step.evidence.part, diagnosis);
+    }
     // The diagnosed attempt represents the upper bound. Without a diagnosis, the last attempt does.
     let lowest_failed = diagnosed_index
         .map_or(failed_steps.last(), |index| failed_steps.get(index))
@@ -216,16 +251,18 @@ fn report_result(
         lowest_failed,
         diagnosis.as_ref(),
         early_stop,
+        search.unconfirmed_pass(),
         is_conclusive,
     );
     // The diagnosis reports an uneven load as a fact, which makes a warning about the connections redundant.
     let mut diagnosed = diagnosis.iter().flat_map(|diagnosis| &diagnosis.findings);
     let is_uneven = diagnosed.any(|finding| finding.code == code::SERVER_UNEVEN_LOAD);
     let caveats = [
-        connections
+        workload
+            .connection_check()
             .filter(|_| !is_uneven)
             .and_then(ConnectionCheck::warning),
-        lower.and_then(short_step_warning),
+        lower.and_then(|rate| workload.short_step_warning(rate)),
     ];
     for caveat in caveats.into_iter().flatten() {
         findings::warning(code::CAPACITY_UNCERTAIN, &caveat);

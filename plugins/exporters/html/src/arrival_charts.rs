@@ -14,6 +14,7 @@ use run_result::{
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, MAX_LINES, Point, SECONDS, Section, XAxis},
+    class_styles,
     percentile_charts::main_distributions,
     stalls::Span,
     threshold_lines,
@@ -29,6 +30,7 @@ const MIN_SHOWN_RATIO: f64 = 0.02;
 /// One distribution, or the same distribution of all steps of a search.
 struct Latency {
     distribution: String,
+    class: Option<String>,
     name: String,
     /// In order.
     periods: Vec<ArrivalPeriod>,
@@ -91,6 +93,7 @@ fn latencies(report: &Report) -> Vec<Latency> {
         periods.sort_by(|a, b| a.start.total_cmp(&b.start));
         Latency {
             distribution: distribution.clone(),
+            class: labels.get("class").cloned(),
             name: name(distribution, labels),
             periods,
             step_starts: group
@@ -102,7 +105,7 @@ fn latencies(report: &Report) -> Vec<Latency> {
     latencies.take(MAX_LINES).collect()
 }
 
-/// Draws the p99 of each latency. Up to two latencies have their median too.
+/// Draws the p99 of each latency. Up to two latencies of different colours have their median too.
 fn chart(
     report: &Report,
     title: &str,
@@ -112,15 +115,23 @@ fn chart(
 ) -> Chart {
     let statistics: [(&str, Statistic); 2] =
         [("p99", |period| period.p99), ("p50", |period| period.p50)];
-    let shown = if latencies.len() > 2 { 1 } else { 2 };
-    let lines = latencies.iter().enumerate().flat_map(|(colour, latency)| {
+    let kinds = latencies.iter();
+    let kinds = kinds.map(|latency| (latency.class.as_deref(), latency.distribution.as_str()));
+    let styles = class_styles::of_lines(report, &Vec::from_iter(kinds));
+    let shown = match styles.as_slice() {
+        [_] => 2,
+        [first, second] if first.colour != second.colour => 2,
+        _ => 1,
+    };
+    let lines = latencies.iter().zip(styles).flat_map(|(latency, style)| {
         let line = &line;
         statistics
             .into_iter()
             .take(shown)
             .map(move |(name, statistic)| Line {
                 name: format!("{} {name}", latency.name),
-                colour,
+                colour: style.colour,
+                pattern: if name == "p50" { 0 } else { style.pattern },
                 is_dashed: name == "p50",
                 ..line(latency, statistic)
             })

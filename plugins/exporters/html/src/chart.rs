@@ -8,7 +8,7 @@ mod stacked_bars;
 pub(crate) use interval_plot::{Estimate, IntervalPlot};
 pub(crate) use stacked_bars::{Bar, BarGroup, Segment, StackedBars};
 
-use crate::{stalls::Span, status::Status};
+use crate::{class_styles::LineStyle, stalls::Span, status::Status};
 
 /// Number of line colours that the style sheet defines, and therefore the maximum number of distinct lines.
 pub(crate) const MAX_LINES: usize = 8;
@@ -78,6 +78,8 @@ pub(crate) struct Line {
     /// Legend entry that the line shares with others. If `None`, the legend shows `name`.
     pub(crate) group: Option<String>,
     pub(crate) colour: usize,
+    /// Distinguishes the lines of one colour. 0 is solid.
+    pub(crate) pattern: usize,
     pub(crate) is_dashed: bool,
     /// Sorted by x. A y value that is not finite interrupts the line.
     pub(crate) points: Vec<Point>,
@@ -139,6 +141,13 @@ impl Line {
             colour,
             points,
             ..Self::default()
+        }
+    }
+
+    pub(crate) fn styled(name: impl Into<String>, style: LineStyle, points: Vec<Point>) -> Self {
+        Self {
+            pattern: style.pattern,
+            ..Self::new(name, style.colour, points)
         }
     }
 

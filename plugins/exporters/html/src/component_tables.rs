@@ -5,6 +5,7 @@ use maud::{Html, html};
 use run_result::{
     component::{COLUMNS, Component, STATISTICS},
     format_metric,
+    per_object::{PerObject, REQUESTS_TITLE},
 };
 
 use crate::{
@@ -16,7 +17,7 @@ type Row<'a> = (String, Vec<Option<&'a Metric>>);
 
 pub(crate) fn render(report: &Report) -> Html {
     let (mut usage, mut named) = (Vec::new(), Vec::new());
-    for component in Component::from_report(report) {
+    for component in Component::listed(report) {
         let title = component.title();
         for (selector, metrics) in component.named_metrics() {
             named.push((format!("{title}: {selector}"), metrics.to_vec()));
@@ -27,6 +28,20 @@ pub(crate) fn render(report: &Report) -> Html {
     html! {
         (metric_table("Components", "Component", &COLUMNS.map(|(header, ..)| header), &usage, report))
         (metric_table("Component metrics", "Metric", &STATISTICS, &named, report))
+    }
+}
+
+pub(crate) fn per_object_tables(report: &Report) -> Html {
+    let costs = PerObject::from_report(report);
+    let totals = costs.totals(format_value).into_iter();
+    let totals = totals.map(|cost| (cost.name, vec![Cell::new(cost.value, cost.text)]));
+    let requests = costs.requests(format_value).into_iter().map(|cost| {
+        let cells = vec![Cell::new(cost.value, cost.text), Cell::text(&cost.errors)];
+        (cost.name, cells)
+    });
+    html! {
+        (table(&costs.title(), &["Cost", "Value"], &Vec::from_iter(totals)))
+        (table(REQUESTS_TITLE, &["Request", "Per object", "Errors"], &Vec::from_iter(requests)))
     }
 }
 

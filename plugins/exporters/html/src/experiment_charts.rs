@@ -163,9 +163,9 @@ impl<'a> Axes<'a> {
                 if let Some(ends) = formatted_cell.cell.interval {
                     line.error_bars.push([(*x, ends.low), (*x, ends.high)]);
                 }
-                if point.1.is_finite()
-                    && (formatted_cell.cell.bound.is_some() || !formatted_cell.markers.is_empty())
-                {
+                let has_footnote =
+                    !formatted_cell.markers.is_empty() || !formatted_cell.row.problems().is_empty();
+                if point.1.is_finite() && (formatted_cell.cell.bound.is_some() || has_footnote) {
                     chart.results.push((point, Status::Warning));
                 }
             }

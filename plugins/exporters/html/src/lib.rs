@@ -19,11 +19,13 @@
 mod arrival_charts;
 mod breakdown;
 mod chart;
+mod class_styles;
 mod comparison;
 mod component_tables;
 mod conclusion;
 mod experiment;
 mod experiment_charts;
+mod growth_table;
 mod history;
 mod incident;
 mod intervals_by_load;
@@ -45,6 +47,7 @@ mod timeline_charts;
 mod units;
 mod user_table;
 mod warnings;
+mod work_queue_table;
 mod workflow_tables;
 
 use kperf_sdk::exporter::prelude::*;

@@ -1,12 +1,19 @@
 //! The summary tiles of an operator benchmark.
 
-use kperf_sdk::report::Report;
-use run_result::{format_metric, names::metric};
+use kperf_sdk::report::{Metric, Report};
+use run_result::{
+    component::{Component, process_name},
+    format_metric,
+    names::metric,
+};
 
 use crate::{
     tiles::Tile,
     units::{format_count, format_nanos, format_value},
 };
+
+/// The component that an operator benchmark observes.
+pub(crate) const CONTROLLER: &str = "controller";
 
 const DISTRIBUTIONS: [(&str, &str); 3] = [
     (metric::CREATE_TO_READY.as_str(), "Create to ready"),
@@ -71,12 +78,7 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         return None;
     }
     tiles.extend(METRICS.into_iter().filter_map(|(name, title, detail)| {
-        let metric = report.metrics.iter().find(|metric| {
-            // The throughput of one class is not that of the controller.
-            metric.name == name
-                && metric.label("class").is_none()
-                && matches!(metric.label("operation"), None | Some("create"))
-        })?;
+        let metric = tile_metric(report, name)?;
         // "objects/s" does not fit a tile.
         let unit = metric.unit.trim_start_matches("objects-");
         let detail = metric.label("bound").map_or(detail, |_| "only a bound");
@@ -84,4 +86,25 @@ pub(crate) fn tiles(report: &Report) -> Option<Vec<Tile>> {
         Some(Tile::new(title, value, detail))
     }));
     Some(tiles)
+}
+
+fn tile_metric<'a>(report: &'a Report, name: &str) -> Option<&'a Metric> {
+    let metric = report.metrics.iter().find(|metric| {
+        // The throughput of one class is not that of the controller.
+        metric.name == name
+            && metric.label("class").is_none()
+            && matches!(metric.label("operation"), None | Some("create"))
+    })?;
+    match metric.name == metric::CONTROLLER_PEAK_MEMORY {
+        true => listed_peak_memory(report).or(Some(metric)),
+        false => Some(metric),
+    }
+}
+
+/// Returns the peak that every view has in its table of the components. The benchmark's own metric may cover a shorter period.
+fn listed_peak_memory(report: &Report) -> Option<&Metric> {
+    let name = process_name(report, CONTROLLER);
+    let mut components = Component::listed(report).into_iter();
+    let controller = components.find(|component| component.name == name)?;
+    controller.metric(metric::COMPONENT_MEMORY, Some("max"))
 }

@@ -9,12 +9,12 @@ use crate::{
     arrival_charts, breakdown,
     chart::{Chart, Section},
     comparison::{self, Comparison},
-    component_tables, conclusion, experiment, history, incident,
+    component_tables, conclusion, experiment, growth_table, history, incident,
     network::NetworkResults,
     operator, percentile_charts, ramp_charts, report_tables,
     search::Search,
     tiles::{self, Tile},
-    time_charts, user_table, workflow_tables,
+    time_charts, user_table, work_queue_table, workflow_tables,
 };
 
 const CONTENT_SECURITY_POLICY: &str =
@@ -73,6 +73,8 @@ fn run_content(report: &Report) -> Html {
     let tiles = search.as_ref().map(Search::tiles);
     let tiles = tiles.or_else(|| incident::tiles(report));
     let tiles = tiles.or_else(|| operator::tiles(report));
+    let mut tiles = tiles.unwrap_or_else(|| tiles::of_run(report));
+    tiles.extend(tiles::of_restart(report));
     let mut charts = ramp_charts::latency_by_offered_rate(report);
     charts.extend(arrival_charts::by_offered_rate(report));
     charts.extend(time_charts::of_run(report));
@@ -90,13 +92,16 @@ fn run_content(report: &Report) -> Html {
         .partition(|breakdown| breakdown.is_plain() || run_result::is_check(report));
     html! {
         (conclusion::result(report, &conclusion::validity_notes(report)))
-        (tile_row(&tiles.unwrap_or_else(|| tiles::of_run(report))))
+        (tile_row(&tiles))
         div.row { (conclusion::thresholds(report)) (conclusion::warnings(report)) }
         (incident::impact_table(report))
         @if let Some(search) = &search { (search.table()) (chart_grid(&[search.chart()], Section::Workload)) }
         (breakdown::render(&diagnosed))
         (report_tables::phase_table(report, search.as_ref()))
         (report_tables::distribution_table(report))
+        (report_tables::slowest_object_table(report))
+        div.row { (component_tables::per_object_tables(report)) (work_queue_table::render(report)) }
+        (growth_table::render(report))
         (chart_grid(&charts, Section::Objects))
         (report_tables::series_table(report))
         (workflow_tables::render(report))

@@ -7,7 +7,7 @@ use run_result::{names::metric, user};
 
 use crate::{
     chart::{Chart, Line, MAX_LINES, SECONDS, XAxis},
-    comparison,
+    class_styles, comparison,
     report_tables::distribution_name,
     threshold_lines,
     units::{format_value, quantile_seconds},
@@ -69,11 +69,16 @@ pub(crate) fn object_distributions(report: &Report) -> Chart {
     let thresholds = names
         .into_iter()
         .flat_map(|name| threshold_lines::latency(report, name));
-    let lines = distributions.iter().enumerate();
-    let lines = lines.map(|(colour, distribution)| {
-        let name = distribution_name(distribution, report);
-        with_percentiles(Line::new(name, colour, Vec::new()), &distribution.times)
-    });
+    let kinds = distributions.iter();
+    let kinds = kinds.map(|shown| (shown.label("class"), shown.name.as_str()));
+    let styles = class_styles::of_lines(report, &Vec::from_iter(kinds));
+    let lines = distributions
+        .iter()
+        .zip(styles)
+        .map(|(distribution, style)| {
+            let name = distribution_name(distribution, report);
+            with_percentiles(Line::styled(name, style, Vec::new()), &distribution.times)
+        });
     Chart {
         thresholds: thresholds.collect(),
         ..distribution_chart("Latency by percentile", lines.collect())

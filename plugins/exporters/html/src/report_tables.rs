@@ -3,9 +3,11 @@
 use kperf_sdk::report::{Distribution, Histogram, Labels, Metric, Phase, Report, Series};
 use maud::{Html, html};
 use run_result::{
-    Breakdown, Impact,
+    Impact, Step,
+    metric_visibility::listed_metrics,
     names::metric,
     rates::{Rates, measured},
+    slowest_objects::{SHOWN, SlowObject},
     user, workflow,
 };
 
@@ -22,7 +24,7 @@ const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), 
 const MAX_METRICS: usize = 40;
 /// Fewer cores would be rounded to 0.
 const MIN_CORES: f64 = 0.005;
-/// Metrics that other parts of the page show. The `covers` functions of `run_result` recognise further such metrics.
+/// Metrics that other parts of the page show. [`listed_metrics`] omits further such metrics.
 const SHOWN_ELSEWHERE: [&str; 5] = [
     metric::ACHIEVED_RATE.as_str(),
     metric::REQUEST_THROUGHPUT.as_str(),
@@ -87,14 +89,19 @@ pub(crate) fn phase_table(report: &Report, search: Option<&Search<'_>>) -> Html 
     let is_shown_elsewhere = |name: &str| {
         impacts.contains_key(name) || search.is_some_and(|search| search.has_step(name))
     };
+    // The other writes of each step would displace the result of a search.
+    let is_listed = |phase: &Phase| match search {
+        Some(_) if phase.is_bulk() => phase.overall.failed > 0,
+        _ => measured::is_listed(report, phase),
+    };
     let (setup, others) = measured::split_setup(report);
     let mut rows = Vec::new();
-    if !setup.is_empty() {
+    if setup.iter().any(is_listed) {
         rows.push((measured::SETUP.to_owned(), phase_cells(setup)));
     }
     for phase in others
         .iter()
-        .filter(|phase| !is_shown_elsewhere(&phase.name))
+        .filter(|phase| is_listed(phase) && !is_shown_elsewhere(&phase.name))
     {
         rows.push((phase.name.clone(), phase_cells(std::slice::from_ref(phase))));
     }
@@ -141,9 +148,11 @@ pub(crate) fn distribution_name(distribution: &Distribution, report: &Report) ->
 }
 
 pub(crate) fn distribution_table(report: &Report) -> Html {
+    let is_listed = Step::listed_parts(report);
     let rows: Vec<_> = report
         .distributions
         .iter()
+        .filter(|distribution| is_listed(distribution.label("part")))
         .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| !run_result::repeats_requests(distribution, report))
@@ -168,15 +177,32 @@ pub(crate) fn distribution_table(report: &Report) -> Html {
     )
 }
 
+pub(crate) fn slowest_object_table(report: &Report) -> Html {
+    let objects = SlowObject::from_report(report);
+    let rows = objects.iter().take(SHOWN).map(|object| {
+        let cells = vec![
+            Cell::new(object.seconds, object.format_latency(format_value)),
+            Cell::text(&format!(
+                "{}, from {}",
+                plain_name(&object.distribution),
+                object.start_time()
+            )),
+        ];
+        (object.title(), cells)
+    });
+    let step = objects.first().and_then(|object| object.part.as_deref());
+    let step = step.map_or_else(String::new, |step| format!(" at {step}"));
+    table(
+        &format!("Slowest objects{step}"),
+        &["object", "latency", "metric"],
+        &Vec::from_iter(rows),
+    )
+}
+
 pub(crate) fn metric_table(report: &Report) -> Html {
-    let rows: Vec<_> = report
-        .metrics
-        .iter()
+    let rows: Vec<_> = listed_metrics(report)
         .filter(|metric| !metric.name.starts_with("server_") && !metric.name.starts_with("runner_"))
         .filter(|metric| !SHOWN_ELSEWHERE.contains(&&*metric.name) && !is_subset(&metric.labels))
-        .filter(|metric| !Breakdown::covers(metric) && !Impact::covers(metric))
-        .filter(|metric| !user::covers(&metric.name) && !workflow::covers(&metric.name))
-        .filter(|metric| !run_result::component::covers(metric))
         .take(MAX_METRICS)
         .map(|metric| {
             let cell = Cell::new(

@@ -2,7 +2,7 @@
 
 use kperf_sdk::report::{Histogram, Report, Series};
 use maud::{Output, ToHtml, html};
-use run_result::rates::Rates;
+use run_result::{format_metric, named, names::metric, rates::Rates};
 
 use crate::{
     percentile_charts::main_distributions,
@@ -11,6 +11,19 @@ use crate::{
         format_count, format_duration, format_nanos, format_percent, format_value, plain_name,
     },
 };
+
+/// The times of a planned restart, each with the title of its tile.
+const RESTART_TIMES: [(&str, &str); 4] = [
+    (metric::RESTART_TO_SERVED.as_str(), "Restart to served"),
+    (
+        metric::RESTART_TO_RECOVERED.as_str(),
+        "Restart to recovered",
+    ),
+    (metric::RESTART_TO_READY.as_str(), "Restart to ready"),
+    (metric::RESTART_TO_DRAINED.as_str(), "Restart to drained"),
+];
+/// The times of the objects displace those of the program.
+const MAX_RESTART_TILES: usize = 2;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Tile {
@@ -105,6 +118,17 @@ pub(crate) fn of_run(report: &Report) -> Vec<Tile> {
     tiles.extend((requests.sent > 0).then(|| Tile::error_rate(requests)));
     tiles.push(Tile::duration(report));
     tiles
+}
+
+/// Returns no tiles for a run without a planned restart.
+pub(crate) fn of_restart(report: &Report) -> Vec<Tile> {
+    let tiles = RESTART_TIMES.into_iter().filter_map(|(name, title)| {
+        // A merged report has a time for each run.
+        let time = named(report, name).max_by(|a, b| a.value.total_cmp(&b.value))?;
+        let value = format_metric(time, report, format_value);
+        Some(Tile::new(title, value, "from the kill"))
+    });
+    tiles.take(MAX_RESTART_TILES).collect()
 }
 
 /// Returns the denominator of an error ratio.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::report::{Phase, Report};
-use run_result::{names::metric, rates::measured};
+use run_result::{component::distinct_timeline, names::metric, rates::measured};
 
 use crate::{
     arrival_charts,
@@ -78,6 +78,10 @@ pub(crate) fn of_run(report: &Report) -> Vec<Chart> {
         charts.push(errors);
     }
     charts.push(arrival_charts::over_time(report, &axis));
+    let restarts = timeline_charts::event_bands(report, &distinct_timeline(report).events);
+    for chart in &mut charts {
+        chart.bands.extend_from_slice(&restarts);
+    }
     charts.extend(timeline_charts::of_run(report, &axis));
     if span.start > 0.0
         && let Some(first) = charts
@@ -103,7 +107,10 @@ fn omitted_phases_note(report: &Report, axis: Span) -> Option<String> {
     let (_, phases) = measured::split_setup(report);
     let omitted = phases.iter().filter(|phase| {
         let start = Span::of(report, phase.start_unix_us, 0).start;
-        phase.overall.sent > 0 && start >= axis.start && !plotted.contains(&phase.name)
+        measured::is_listed(report, phase)
+            && phase.overall.sent > 0
+            && start >= axis.start
+            && !plotted.contains(&phase.name)
     });
     let names = BTreeSet::from_iter(omitted.map(|phase| &phase.name));
     let first = names.first()?;

@@ -9,11 +9,13 @@ use run_result::{
     component::{self, Component},
     group_by,
     names::metric,
-    time_series::{BACKLOG, Event, EventKind, OBJECT_RATE, OBJECTS, Point, TimeSeries, Timeline},
+    time_series::{BACKLOG, Event, EventKind, OBJECT_RATE, OBJECTS, Point, TimeSeries},
 };
 
 use crate::{
     chart::{Band, BandKind, Chart, Line, MAX_LINES, SECONDS, Section, XAxis},
+    class_styles,
+    operator::CONTROLLER,
     stalls::Span,
     status::Status,
     time_charts::{compared_line, measurement},
@@ -34,8 +36,12 @@ const TITLES: [(&str, &str); 9] = [
     (OBJECT_RATE, "Objects per second"),
     (BACKLOG, "Backlog"),
 ];
-/// The component that an operator benchmark observes.
-const CONTROLLER: &str = "controller";
+/// The states of the objects' series that count requests, with the names of their lines.
+const SENT_WRITES: [(&str, &str); 3] = [
+    ("created", "creates sent"),
+    ("updated", "updates sent"),
+    ("deleted", "deletes sent"),
+];
 const COMPARED_SERIES: usize = 4;
 /// The units that fit next to an axis. Other units are part of the title.
 const AXIS_UNITS: [&str; 7] = [
@@ -53,9 +59,9 @@ const MAX_LIMIT_DISTANCE: f64 = 5.0;
 const MIN_GAP_SECONDS: f64 = 0.01;
 
 pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
-    let timeline = Timeline::from_report(report);
-    let start = measurement(report).start;
+    let timeline = component::distinct_timeline(report);
     let all_components = Component::from_report(report);
+    let controller = component::process_name(report, CONTROLLER);
     let has_backlog = timeline.series.iter().any(|series| series.name == BACKLOG);
     let groups = group_by(&timeline.series, |series| Some(title(series)));
     let charts = groups.iter().map(|(title, group)| {
@@ -63,12 +69,13 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
         let mut components = Vec::from_iter(&all_components);
         components.retain(|component| Some(component.name) == name);
         let mut chart = chart(report, title, axis, group, &components);
+        // The restart of any component may affect the objects.
+        let has_objects = matches!(chart.section, Section::Objects | Section::Workload);
         let events = timeline.events.iter();
-        let events = events
-            .filter(|event| Some(&*event.component) == name && elapsed(report, event.at) >= start);
-        chart.bands.extend(events.map(|event| band(report, event)));
+        let events = events.filter(|event| has_objects || Some(&*event.component) == name);
+        chart.bands.extend(event_bands(report, events));
         // The controller's CPU usage is shown with the backlog, and is not aligned with that of other components.
-        if has_backlog && name == Some(CONTROLLER) && group[0].name == metric::COMPONENT_CPU {
+        if has_backlog && name == Some(controller) && group[0].name == metric::COMPONENT_CPU {
             chart.section = Section::Objects;
             return (None, chart);
         }
@@ -77,11 +84,21 @@ pub(crate) fn of_run(report: &Report, axis: &XAxis) -> Vec<Chart> {
     align(charts)
 }
 
+/// Marks the restarts and OOM kills of the measured period.
+pub(crate) fn event_bands<'a>(
+    report: &Report,
+    events: impl IntoIterator<Item = &'a Event>,
+) -> Vec<Band> {
+    let start = measurement(report).start;
+    let bands = events.into_iter().map(|event| band(report, event));
+    bands.filter(|band| band.span.start >= start).collect()
+}
+
 /// Overlays compared runs, coloured by their side.
 pub(crate) fn of_comparison(runs: &[Report], axis: &XAxis) -> Vec<Chart> {
     let series = runs
         .iter()
-        .flat_map(|run| repeat(run).zip(Timeline::from_report(run).series));
+        .flat_map(|run| repeat(run).zip(component::distinct_timeline(run).series));
     let groups = group_by(series, |(_, series)| {
         (quantity(series)? < COMPARED_SERIES).then(|| title(series))
     });
@@ -163,10 +180,15 @@ fn chart(
         named.sort_by(|(_, a), (_, b)| peak(b).total_cmp(&peak(a)));
         named.truncate(MAX_LINES);
     }
+    let kinds = named.iter().map(|(_, series)| {
+        let label = |key: &str| series[0].labels.get(key).map(String::as_str);
+        (label("class"), label("state").unwrap_or_default())
+    });
+    let styles = class_styles::of_lines(report, &Vec::from_iter(kinds));
     let lines = named
         .iter()
-        .enumerate()
-        .map(|(colour, (name, series))| Line::new(name, colour, line_points(report, series)));
+        .zip(styles)
+        .map(|((name, series), style)| Line::styled(name, style, line_points(report, series)));
     let mut chart = new_chart(title, axis, group[0], lines.collect());
 
     let mut notes = vec![resolution_note(group, components)];
@@ -209,10 +231,11 @@ fn is_histogram(series: &TimeSeries, components: &[&Component<'_>]) -> bool {
 fn line_name(series: &TimeSeries, leaders: &[&str]) -> String {
     if component::name_of(&series.name, &series.labels).is_none() {
         let values = Vec::from_iter(series.labels.values().map(String::as_str));
-        return if values.is_empty() {
-            series.name.clone()
-        } else {
-            values.join(", ")
+        let sent_write = SENT_WRITES.iter().find(|(state, _)| values == [*state]);
+        return match (series.name.as_str(), sent_write) {
+            (OBJECTS | OBJECT_RATE, Some((_, name))) => (*name).to_owned(),
+            _ if values.is_empty() => series.name.clone(),
+            _ => values.join(", "),
         };
     }
     match series.labels.get("instance") {

@@ -3,8 +3,8 @@
 
 use kperf_sdk::report::{Metric, Report, Series};
 use run_result::{
-    Breakdown, Change, Impact, LoadImpact, Step, ThresholdStatus, comparison::format_row_change,
-    names::metric, user, workflow,
+    Change, LoadImpact, Step, ThresholdStatus, comparison::format_row_change,
+    metric_visibility::listed_metrics, names::metric,
 };
 
 use crate::{
@@ -127,16 +127,9 @@ pub(crate) fn write_other_metrics(report: &Report, document: &mut Document) {
         HIDDEN_METRICS.contains(&metric.name.as_str())
             || HIDDEN_PREFIXES.iter().any(has_prefix)
             || metric.label(COMPARED_METRIC).is_some()
-            || Breakdown::covers(metric)
-            || Impact::covers(metric)
             || Step::covers(metric)
-            || run_result::component::covers(metric)
-            || workflow::covers(&metric.name)
-            || user::covers(&metric.name)
     };
-    let rows: Vec<Row> = report
-        .metrics
-        .iter()
+    let rows: Vec<Row> = listed_metrics(report)
         .filter(|metric| !is_hidden(metric))
         .map(|metric| {
             vec![

@@ -21,18 +21,14 @@ pub(crate) fn write(report: &Report, table: &Table, document: &mut Document) {
     let formatted = FormattedTable::new(table, inline::value);
     // A long table would leave no space for the warnings.
     conclusion::write_warnings(report, document);
-    let is_gate = table
-        .columns
-        .iter()
-        .any(|column| column.tolerance.is_some());
-    // A gate has few variants and many metrics, whose columns would be wider than a pull request.
-    if is_gate && table.rows.len() < table.columns.len() {
+    if table.has_more_metrics_than_variants() {
         write_rows_by_metric(&formatted, document);
     } else {
         write_rows_by_variant(&formatted, document);
     }
     document.list("Named values", &named_levels(report, table));
-    let notes = [formatted.footnotes, table.legend()].concat();
+    let legend = formatted.legend();
+    let notes = [formatted.footnotes, legend].concat();
     document.list("Notes", &messages(&notes));
     document.list("Findings", &messages(&table.further_conclusions(report)));
     let facts = table
@@ -73,9 +69,9 @@ fn write_rows_by_variant(formatted: &FormattedTable<'_>, document: &mut Document
     let titles = Vec::from_iter(columns.iter().map(|column| inline::message(&column.title)));
     let mut headers = Vec::from_iter(names.iter().map(|name| Text(name)).chain([Number("n")]));
     let mut rows = Vec::new();
-    for row in &formatted.table.rows {
-        let levels = row.levels.iter().map(|level| inline::code(level));
-        rows.push(Vec::from_iter(levels.chain([row.valid_runs().to_string()])));
+    for variant in &formatted.variants {
+        let levels = variant.row.levels.iter().map(|level| inline::code(level));
+        rows.push(Vec::from_iter(levels.chain([variant.run_count()])));
     }
     for (title, cells) in titles.iter().zip(&formatted.columns) {
         headers.extend([Number(title), Number("change")]);
@@ -88,9 +84,9 @@ fn write_rows_by_variant(formatted: &FormattedTable<'_>, document: &mut Document
 
 fn write_rows_by_metric(formatted: &FormattedTable<'_>, document: &mut Document) {
     let table = formatted.table;
-    let variants = Vec::from_iter(table.rows.iter().map(|row| {
-        let name = inline::code(&table.variant_name(row));
-        format!("{name}, n = {}", row.valid_runs())
+    let variants = Vec::from_iter(formatted.variants.iter().map(|variant| {
+        let name = inline::code(&table.variant_name(variant.row));
+        variant.heading(&name)
     }));
     let mut headers = vec![Text("metric")];
     for variant in &variants {

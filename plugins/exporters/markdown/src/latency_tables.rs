@@ -1,7 +1,13 @@
 //! Writes the latencies and the errors of requests, and the latencies of other operations such as pod startup.
 
-use kperf_sdk::report::{Distribution, Histogram, Report, Series};
-use run_result::{Impact, names::metric, rates::measured, user, workflow};
+use kperf_sdk::report::{Distribution, Histogram, Phase, Report, Series};
+use run_result::{
+    Impact, Step,
+    names::metric,
+    rates::measured,
+    slowest_objects::{SHOWN, SlowObject},
+    user, workflow,
+};
 
 use crate::{
     document::{
@@ -13,10 +19,13 @@ use crate::{
 
 pub(crate) fn write(report: &Report, document: &mut Document) {
     write_distributions(report, document);
+    write_slowest_objects(report, document);
     let is_search = report.metric(metric::SEARCH_STEP).is_some();
     // Percentiles over all steps of a search, or over all periods of an incident, describe none of them.
     let has_totals = !is_search && report.metric(metric::INCIDENT_SLOWDOWN).is_none();
-    if has_totals {
+    // A benchmark's creates and deletes each have a row in the table of the phases.
+    let has_only_bulks = report.phases.len() > 1 && report.phases.iter().all(Phase::is_bulk);
+    if has_totals && !has_only_bulks {
         write_overall(&report.overall, document);
     }
     // The tables of a search's steps and of an incident's impact have the latencies of their phases.
@@ -42,7 +51,7 @@ pub(crate) fn write(report: &Report, document: &mut Document) {
 fn write_phases(report: &Report, document: &mut Document) {
     let (setup, others) = measured::split_setup(report);
     let setup_row = match setup {
-        [] => None,
+        _ if !setup.iter().any(|phase| measured::is_listed(report, phase)) => None,
         [phase] => Some(series_row(measured::SETUP, &phase.overall)),
         // Percentiles cannot be summed.
         _ => {
@@ -54,6 +63,7 @@ fn write_phases(report: &Report, document: &mut Document) {
     let impacts = Impact::by_phase(report);
     let other_rows = others
         .iter()
+        .filter(|phase| measured::is_listed(report, phase))
         .filter(|phase| !impacts.contains_key(phase.name.as_str()))
         .map(|phase| series_row(&phase.name, &phase.overall));
     let rows = Vec::from_iter(setup_row.into_iter().chain(other_rows));
@@ -74,9 +84,11 @@ fn write_overall(overall: &Series, document: &mut Document) {
 }
 
 fn write_distributions(report: &Report, document: &mut Document) {
+    let is_listed = Step::listed_parts(report);
     let distributions: Vec<&Distribution> = report
         .distributions
         .iter()
+        .filter(|distribution| is_listed(distribution.label("part")))
         .filter(|distribution| !user::covers(&distribution.name))
         .filter(|distribution| !workflow::covers(&distribution.name))
         .filter(|distribution| !run_result::repeats_requests(distribution, report))
@@ -100,6 +112,31 @@ fn write_distributions(report: &Report, document: &mut Document) {
     let columns = [Text("Measurement"), Number("Samples"), Number("Missing")];
     let columns = with_percentile_columns(&columns);
     document.table("Latency by measurement", &columns, &rows);
+}
+
+fn write_slowest_objects(report: &Report, document: &mut Document) {
+    let objects = SlowObject::from_report(report);
+    let rows = objects.iter().take(SHOWN).map(|object| {
+        vec![
+            inline::code(&object.title()),
+            object.format_latency(inline::value),
+            inline::code(&object.distribution),
+            inline::code(&object.start_time()),
+        ]
+    });
+    let step = objects.first().and_then(|object| object.part.as_deref());
+    let step = step.map_or_else(String::new, |step| format!(" at {}", inline::code(step)));
+    let columns = [
+        Text("Object"),
+        Number("Latency"),
+        Text("Measurement"),
+        Text("From"),
+    ];
+    document.table(
+        &format!("Slowest objects{step}"),
+        &columns,
+        &Vec::from_iter(rows),
+    );
 }
 
 fn series_columns(name: &'static str) -> Vec<Column<'static>> {

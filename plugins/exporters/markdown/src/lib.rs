@@ -9,10 +9,12 @@ mod conclusion;
 mod diagnosis_tables;
 mod document;
 mod experiment;
+mod growth_table;
 mod inline;
 mod latency_tables;
 mod network_table;
 mod user_table;
+mod work_queue_table;
 mod workflow_tables;
 
 use kperf_sdk::exporter::prelude::*;
@@ -96,6 +98,8 @@ fn render(report: &Report, title: &str, is_simulated: bool) -> String {
     benchmark_tables::write_comparison(report, &mut document);
     network_table::write(report, &mut document);
     latency_tables::write(report, &mut document);
+    work_queue_table::write(report, &mut document);
+    growth_table::write(report, &mut document);
     component_tables::write(report, &mut document);
     workflow_tables::write(report, &mut document);
     user_table::write(report, &mut document);

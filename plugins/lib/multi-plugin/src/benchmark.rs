@@ -50,7 +50,7 @@ macro_rules! export_benchmarks {
     ($benchmarks:ty) => {
         kperf_sdk::__export!(
             world: BENCHMARK, "component-type:kperf:benchmark",
-            exports: [benchmark::benchmark => __export_kperf_benchmark_benchmark_0_1_8_cabi],
+            exports: [benchmark::benchmark => __export_kperf_benchmark_benchmark_0_1_9_cabi],
             plugin: $crate::benchmark::Component, $benchmarks
         );
     };

@@ -8,20 +8,20 @@ use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_variables::{Variables, derive_seed};
+use object_state::{Expected, Subject, Test, check_pointer};
 use workload::{label, namespaces};
 
 use crate::{
-    file::{ClassEntry, Condition, Conditions, OperatorFile},
-    goal::{self, Goal, Test},
+    file::{ClassEntry, OperatorFile},
+    generation::GenerationField,
+    goal::{Goal, WatchedTest},
     mode::Mode,
-    template::{self, Renderer, Template, identity},
+    template::{self, Renderer, Template, has_generated_name, has_ttl, identity},
     watch::{CheckId, Source, Sources},
 };
 
 /// Set by the update. Before the update, `observedGeneration` equals `generation` too.
 pub(crate) const UPDATED_LABEL: &str = "kperf-host-updated";
-pub(crate) const GENERATION: &str = "/metadata/generation";
-const STATUS_OBSERVED_GENERATION: &str = "/status/observedGeneration";
 /// These would make the names of latencies ambiguous.
 const RESERVED_NAMES: [&str; 4] = ["create", "ready", "update", "delete"];
 /// Enough to find that `cm-1$index` and `cm-11$index` overlap.
@@ -36,46 +36,39 @@ pub(crate) struct Class {
     pub(crate) lifetime_ns: Option<u64>,
     /// The last one is `ready`.
     pub(crate) milestones: Vec<NamedGoal>,
-    pub(crate) failures: Vec<WatchedGoal>,
+    pub(crate) failures: Vec<Goal>,
     pub(crate) update: Option<Update>,
+    /// The sources of the children that must be gone with the object.
+    pub(crate) gone: Vec<usize>,
+    /// True if the cluster may delete an object that has finished.
+    pub(crate) has_ttl: bool,
+    pub(crate) has_generated_names: bool,
     pub(crate) sources: Sources,
     /// The `$index` of the next object. Each measurement has new names, because objects of an earlier one may remain.
     pub(crate) next_index: Cell<u64>,
 }
 
-pub(crate) struct WatchedGoal {
-    pub(crate) goal: Goal,
-    pub(crate) check_id: CheckId,
-}
-
 pub(crate) struct NamedGoal {
     pub(crate) name: String,
-    pub(crate) watched: WatchedGoal,
+    pub(crate) goal: Goal,
 }
 
 pub(crate) struct Update {
     pub(crate) patch: Template,
     pub(crate) end: UpdateEnd,
-    /// Set if `ready` must hold in the same event as `end`.
-    pub(crate) ready: Option<CheckId>,
+    /// The part of `ready` that must hold at the same time as `end`.
+    pub(crate) ready: Option<Goal>,
 }
 
 /// What shows that the controller has reconciled an update.
 pub(crate) enum UpdateEnd {
-    Goal(WatchedGoal),
+    Goal(Goal),
     /// All fields that the controller writes must catch up: a condition with an old generation describes the old spec.
     Generation {
         /// Holds once the object has [`UPDATED_LABEL`].
         label: CheckId,
         fields: Vec<GenerationField>,
     },
-}
-
-pub(crate) struct GenerationField {
-    pub(crate) path: String,
-    pub(crate) has_caught_up: CheckId,
-    /// True once an object has had a generation in this field.
-    pub(crate) is_written: Cell<bool>,
 }
 
 /// Validates the classes of a file.
@@ -113,6 +106,8 @@ fn is_inherited(key: &str, entry: &ClassEntry, top: &ClassEntry) -> bool {
         "failed" => entry.failed == top.failed,
         "update" => entry.update == top.update,
         "updated" => entry.updated == top.updated,
+        "readyAfterUpdate" => entry.ready_after_update == top.ready_after_update,
+        "gone" => entry.gone == top.gone,
         // `observedGeneration`.
         _ => entry.observed_generation == top.observed_generation,
     }
@@ -158,39 +153,42 @@ impl Class {
             key,
         };
         let manifest = Template::load(entry.manifest.as_ref(), entry.file.as_deref(), &renderer)?;
-        let mut sources = Sources::new(manifest.kind().kind);
+        let mut sources = Sources::new();
         let milestones = milestones(entry, key, &mut sources)?;
-        let failures = match &entry.failed {
-            None => Vec::new(),
-            Some(Conditions::One(condition)) => {
-                vec![watch(key("failed"), condition, &mut sources)?]
-            }
-            Some(Conditions::Many(conditions)) => (conditions.iter().enumerate())
-                .map(|(index, condition)| {
-                    watch(
-                        format!("{}[{index}]", key("failed")),
-                        condition,
-                        &mut sources,
-                    )
-                })
-                .collect::<Result<_, _>>()?,
-        };
-        let ready = &milestones[milestones.len() - 1].watched;
+        let failures = (entry.failed.iter())
+            .flat_map(|failed| failed.entries(&key("failed")))
+            .map(|(key, condition)| Goal::new(&key, condition, &mut sources))
+            .collect::<Result<_, _>>()?;
+        let ready = &milestones[milestones.len() - 1].goal;
         let update = Update::new(entry, ready, &renderer, &mut sources)?;
+        let gone = (entry.gone.iter())
+            .flat_map(|gone| gone.entries(&key("gone")))
+            .map(|(key, gone)| sources.for_child(&key, Some(&gone.child)).index())
+            .collect();
+        sources.check_size(&key("ready"))?;
         let lifetime_ns = entry
             .lifetime
             .as_ref()
             .map(|lifetime| lifetime.to_ns(&key("lifetime")))
             .transpose()?;
+        let first = manifest.render(0)?;
+        if ready.holds_by_absence(&first) {
+            let message = "already holds for the manifest because of `absent`, so the objects would be ready without a controller; \
+                also require a value that the controller writes, such as {field: /status/observedGeneration}";
+            return Err(Failure::invalid_config(key("ready"), message));
+        }
         Ok(Self {
             name: entry.name.clone(),
             shares: entry.shares.unwrap_or(1),
             kind: manifest.kind(),
+            has_ttl: has_ttl(&first),
+            has_generated_names: has_generated_name(&first),
             manifest,
             lifetime_ns,
             milestones,
             failures,
             update,
+            gone,
             sources,
             next_index: Cell::new(0),
         })
@@ -204,6 +202,7 @@ impl Class {
         };
         let is_same_kind =
             self.kind.kind == other.kind.kind && self.kind.api_version == other.kind.api_version;
+        let may_collide = is_same_kind && !self.has_generated_names && !other.has_generated_names;
         if self.name == other.name {
             Some(format!("two classes have the name `{}`", self.name))
         } else if self.mode() != other.mode() {
@@ -211,7 +210,7 @@ impl Class {
                 "either all classes have a `lifetime`, or none; set a default at the top level"
                     .to_owned(),
             )
-        } else if is_same_kind && !names(self).is_disjoint(&names(other)) {
+        } else if may_collide && !names(self).is_disjoint(&names(other)) {
             Some(format!(
                 "the objects would have the same names as those of class `{}`, because `$index` counts per class; put a variable of the class or `$unique` into `metadata.name`",
                 other.name
@@ -226,8 +225,8 @@ impl Class {
         Mode::from_lifetime(self.lifetime_ns)
     }
 
-    pub(crate) fn ready(&self) -> &WatchedGoal {
-        &self.milestones[self.milestones.len() - 1].watched
+    pub(crate) fn ready(&self) -> &Goal {
+        &self.milestones[self.milestones.len() - 1].goal
     }
 
     /// The labels of the class's results in the step `part` of a search, or in a run.
@@ -248,20 +247,6 @@ impl Class {
     }
 }
 
-fn watch(
-    key: String,
-    condition: &Condition,
-    sources: &mut Sources,
-) -> Result<WatchedGoal, Failure> {
-    let goal = Goal::new(key, condition)?;
-    let source = sources.for_goal(&goal);
-    if let Test::Field { path, .. } = &goal.test {
-        source.capture(path);
-    }
-    let check_id = source.add_check(goal.check());
-    Ok(WatchedGoal { goal, check_id })
-}
-
 fn milestones(
     entry: &ClassEntry,
     key: &dyn Fn(&str) -> String,
@@ -278,15 +263,15 @@ fn milestones(
             );
             return Err(Failure::invalid_config(format!("{key}.name"), message));
         }
-        let watched = watch(key, &milestone.to_condition(), sources)?;
-        milestones.push(NamedGoal { name, watched });
+        let goal = Goal::new(&key, &milestone.to_condition(), sources)?;
+        milestones.push(NamedGoal { name, goal });
     }
     let ready = entry.ready.as_ref().ok_or_else(|| {
         Failure::invalid_config(key("ready"), "is required, for example {condition: Ready}")
     })?;
     milestones.push(NamedGoal {
         name: "ready".to_owned(),
-        watched: watch(key("ready"), ready, sources)?,
+        goal: Goal::all_of(&key("ready"), ready, sources)?,
     });
     Ok(milestones)
 }
@@ -294,7 +279,7 @@ fn milestones(
 impl Update {
     fn new(
         entry: &ClassEntry,
-        ready: &WatchedGoal,
+        ready: &Goal,
         renderer: &Renderer<'_>,
         sources: &mut Sources,
     ) -> Result<Option<Self>, Failure> {
@@ -308,60 +293,46 @@ impl Update {
             ));
         }
         let Some(patch) = &entry.update else {
-            return match entry.observed_generation {
-                Some(_) => Err(Failure::invalid_config(
-                    key("observedGeneration"),
-                    "requires `update`",
-                )),
-                None => Ok(None),
+            let unused = match (&entry.observed_generation, entry.ready_after_update) {
+                (Some(_), _) => "observedGeneration",
+                (_, Some(_)) => "readyAfterUpdate",
+                (None, None) => return Ok(None),
             };
+            return Err(Failure::invalid_config(key(unused), "requires `update`"));
         };
+        let stays_ready = entry.ready_after_update.unwrap_or(true);
         let patch = Template::new("update", patch.clone().into(), renderer)?;
         if let Some(updated) = &entry.updated {
-            let updated = watch(key("updated"), updated, sources)?;
-            // `updated` may expect a new value in the field of `ready`.
-            let needs_ready = updated.goal.child == ready.goal.child
-                && updated.goal.check().path != ready.goal.check().path;
+            let updated = Goal::all_of(&key("updated"), updated, sources)?;
             return Ok(Some(Self {
                 patch,
+                ready: ready.restricted_to(&|test| stays_ready && still_applies(test, &updated)),
                 end: UpdateEnd::Goal(updated),
-                ready: needs_ready.then_some(ready.check_id),
             }));
         }
-        let is_ready_on_object = ready.goal.child.is_none();
-        let paths = match &entry.observed_generation {
-            Some(path) => goal::check_pointer(&key("observedGeneration"), path)
-                .map(|()| vec![path.clone()])?,
-            None => {
-                let in_condition = ready
-                    .goal
-                    .condition_field("observedGeneration")
-                    .filter(|_| is_ready_on_object);
-                [STATUS_OBSERVED_GENERATION.to_owned()]
-                    .into_iter()
-                    .chain(in_condition)
-                    .collect()
-            }
-        };
-        let own = sources.own();
-        own.capture(GENERATION);
-        let label = own.add_check(Check::exists(format!("/metadata/labels/{UPDATED_LABEL}")));
-        let fields = paths.into_iter().map(|path| {
-            own.capture(&path);
-            GenerationField {
-                has_caught_up: own.add_check(Check::at_least_field(&path, GENERATION)),
-                is_written: Cell::new(false),
-                path,
-            }
+        let path = entry.observed_generation.as_deref();
+        path.map_or(Ok(()), check_pointer)
+            .map_err(|message| Failure::invalid_config(key("observedGeneration"), message))?;
+        let ready = ready.restricted_to(&|test| test.child.is_none());
+        let fields = GenerationField::watch(path, ready.as_ref(), sources);
+        let label = sources.own().add_test(Test {
+            subject: Subject::Field(format!("/metadata/labels/{UPDATED_LABEL}")),
+            expected: Expected::Present,
         });
         Ok(Some(Self {
             patch,
-            end: UpdateEnd::Generation {
-                label,
-                fields: fields.collect(),
-            },
-            ready: is_ready_on_object.then_some(ready.check_id),
+            end: UpdateEnd::Generation { label, fields },
+            ready: ready.filter(|_| stays_ready),
         }))
+    }
+
+    /// The goals that must hold together when an update is reconciled.
+    pub(crate) fn goals(&self) -> Vec<&Goal> {
+        let updated = match &self.end {
+            UpdateEnd::Goal(updated) => Some(updated),
+            UpdateEnd::Generation { .. } => None,
+        };
+        updated.into_iter().chain(&self.ready).collect()
     }
 
     /// False if the controller writes nothing that would show the end of an update.
@@ -373,4 +344,14 @@ impl Update {
             }
         }
     }
+}
+
+/// A test of `ready` applies after an update if `updated` reads the same object, but expects no new value in the same field.
+fn still_applies(ready: &WatchedTest, updated: &Goal) -> bool {
+    let mut tests = updated.state.tests();
+    tests.retain(|updated| updated.child == ready.child);
+    let is_replaced = tests
+        .iter()
+        .any(|updated| updated.test.subject.is_same(&ready.test.subject));
+    !tests.is_empty() && !is_replaced
 }

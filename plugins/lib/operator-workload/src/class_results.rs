@@ -16,7 +16,9 @@ use crate::{
     mode::Mode,
     names::{code, metric},
     object::{Object, Outcome, Write},
+    object_results::ObjectResults,
     problems::Problems,
+    restart::WriteSpan,
 };
 
 const COUNTERS: [&str; 2] = [
@@ -31,6 +33,8 @@ pub(crate) struct WriteCounts {
     pub(crate) planned: u64,
     pub(crate) sent: u64,
     pub(crate) reached: u64,
+    /// The objects that their TTL has deleted instead. They are no longer in `planned` and `sent`.
+    pub(crate) expired: u64,
     /// The part of `reached` without a latency.
     untimed: u64,
     /// The part of `untimed` that was discovered only after the timeout.
@@ -41,12 +45,24 @@ pub(crate) struct WriteCounts {
     last_reached_ns: Option<u64>,
     /// In a search, the times of each object's request and of its goal.
     times_ns: Vec<(u64, u64)>,
+    /// The same times of the unmeasured writes.
+    unmeasured_times_ns: Vec<(u64, u64)>,
+}
+
+/// The objects of one class that reached the goal of one write in the step of a search, including those of a flow's warm-up.
+#[derive(Clone, Debug)]
+pub struct Completions {
+    /// The objects whose write should be measured.
+    pub planned: u64,
+    /// The times of each object's request and of its goal.
+    pub times_ns: Vec<(u64, u64)>,
 }
 
 pub(crate) struct ClassResults<'a> {
     pub(crate) class: &'a Class,
     pub(crate) labels: Vec<Label>,
     pub(crate) latencies: Latencies,
+    pub(crate) objects: ObjectResults,
     pub(crate) problems: Problems,
     /// Has the writes that the class's objects get.
     pub(crate) writes: BTreeMap<Write, WriteCounts>,
@@ -61,7 +77,11 @@ pub(crate) struct ClassResults<'a> {
     pub(crate) incomplete: u64,
     /// The writes that were not measured, and did not reach their goal.
     pub(crate) unmeasured_problems: u64,
+    /// True if any write has timed out, whether measured or not.
+    pub(crate) has_timeouts: bool,
     keeps_times: bool,
+    /// The writes that have ended, including unmeasured writes. `None` in a run without a restart.
+    pub(crate) write_spans: Option<Vec<WriteSpan>>,
 }
 
 impl<'a> ClassResults<'a> {
@@ -79,6 +99,7 @@ impl<'a> ClassResults<'a> {
         Ok(Self {
             class,
             latencies: Latencies::start(class, &labels, ready_name, &writes)?,
+            objects: ObjectResults::new(labels.clone()),
             labels,
             problems: Problems::default(),
             writes: writes
@@ -91,12 +112,40 @@ impl<'a> ClassResults<'a> {
             counted: BTreeSet::new(),
             incomplete: 0,
             unmeasured_problems: 0,
+            has_timeouts: false,
             keeps_times: part.is_some(),
+            write_spans: run::planned_restart().map(|_| Vec::new()),
         })
     }
 
     pub(crate) fn planned(&self, write: Write) -> u64 {
         self.writes.get(&write).map_or(0, |counts| counts.planned)
+    }
+
+    /// Returns the completions of each write that keeps the rate throughout a step.
+    pub(crate) fn completions(&self) -> impl Iterator<Item = Completions> {
+        let has_deletes = self.class.mode().measures_deletes_of_extension();
+        (self.writes.iter())
+            .filter(move |(write, counts)| {
+                counts.planned > 0 && (**write != Write::Delete || has_deletes)
+            })
+            .map(|(_, counts)| Completions {
+                planned: counts.planned,
+                times_ns: [&counts.unmeasured_times_ns[..], &counts.times_ns].concat(),
+            })
+    }
+
+    /// In a search, returns how many measured objects became ready later than `limit_ns` after their create.
+    pub(crate) fn count_ready_after(&self, limit_ns: u64) -> usize {
+        let creates = self.writes.get(&Write::Create).into_iter();
+        (creates.flat_map(|counts| &counts.times_ns))
+            .filter(|(sent_ns, ready_ns)| ready_ns.saturating_sub(*sent_ns) > limit_ns)
+            .count()
+    }
+
+    /// True if objects have timed out in a write whose goal no object has reached.
+    pub(crate) fn has_unreached_goal(&self) -> bool {
+        (self.writes.values()).any(|counts| counts.unfinished > 0 && counts.reached == 0)
     }
 
     pub(crate) fn count(&self, counter: &str) -> u64 {
@@ -138,12 +187,19 @@ impl<'a> ClassResults<'a> {
             _ => None,
         };
         self.backlog.value -= u64::from(was_sent);
+        self.has_timeouts |= *outcome == Outcome::TimedOut;
+        if was_sent && let Some(spans) = &mut self.write_spans {
+            spans.push(WriteSpan::new(object, outcome));
+        }
         let is_final = next.is_none() || write == Write::Create && end.is_none();
         self.latencies.on_milestones(id, object, is_final);
         // This write has ended, and the writes between it and `next` are skipped, so each gets its final sample now. The
         // samples of the create are those of its milestones.
+        let is_expired = *outcome == Outcome::Expired;
         let is_over = |other: &Write| {
-            *other >= write.max(Write::Update) && next.is_none_or(|next| *other < next)
+            !is_expired
+                && *other >= write.max(Write::Update)
+                && next.is_none_or(|next| *other < next)
         };
         for other in Write::ALL
             .into_iter()
@@ -160,6 +216,12 @@ impl<'a> ClassResults<'a> {
             .get_mut(&write)
             .filter(|_| object.is_measured(write))
         {
+            Some(counts) if is_expired => {
+                counts.expired += 1;
+                counts.planned -= 1;
+                counts.sent -= u64::from(was_sent);
+                self.latencies.on_expired(id);
+            }
             Some(counts) => {
                 counts.unfinished += u64::from(
                     was_sent && matches!(outcome, Outcome::TimedOut | Outcome::Abandoned),
@@ -175,13 +237,19 @@ impl<'a> ClassResults<'a> {
                 }
                 self.problems.add(self.class, object, outcome);
                 self.count_problem(id, outcome);
+                self.objects.on_outcome(id, object, outcome);
             }
             None => {
+                let reached = end.filter(|_| self.keeps_times);
+                if let Some((counts, end)) = self.writes.get_mut(&write).zip(reached) {
+                    counts.unmeasured_times_ns.push((object.sent_ns, end.at_ns));
+                }
                 self.unmeasured_problems +=
-                    u64::from(end.is_none() && *outcome != Outcome::Abandoned)
+                    u64::from(end.is_none() && !is_expired && *outcome != Outcome::Abandoned)
             }
         }
         if next.is_none() {
+            self.objects.on_end(id, object, &mut self.latencies);
             for counter in COUNTERS {
                 self.counted.remove(&(id, counter));
             }
@@ -241,9 +309,11 @@ impl<'a> ClassResults<'a> {
 
     /// Returns the name, the value and the unit of each metric of a flow, and the label `bound` of an incomplete value.
     /// `(start, end)` is the period of the measured arrivals, in seconds since the start of the run.
+    /// The steady period is the part of it that no restart has disturbed.
     pub(crate) fn flow_metrics(
         &self,
         (start, end): (f64, f64),
+        (steady_start, steady_end): (f64, f64),
         is_cut_short: bool,
     ) -> Vec<(&'static str, f64, &'static str, Option<&'static str>)> {
         let count_bound = is_cut_short.then_some("at-least");
@@ -267,7 +337,7 @@ impl<'a> ClassResults<'a> {
             .then_some("at-least")
             .or(has_unobserved.then_some("at-most"));
         // Further digits are noise. Adding 0 turns -0 into 0.
-        let growth = (self.backlog.growth(start, end) * 100.0).round() / 100.0 + 0.0;
+        let growth = (self.backlog.growth(steady_start, steady_end) * 100.0).round() / 100.0 + 0.0;
         metrics.push((
             metric::BACKLOG_PEAK,
             self.backlog.peak as f64,
@@ -301,7 +371,16 @@ impl<'a> ClassResults<'a> {
         {
             let message = format!(
                 "{prefix}{count} of {total} objects were ready without the milestone `{}` ({}), so they have no latency for it",
-                milestone.name, milestone.watched.goal
+                milestone.name, milestone.goal
+            );
+            findings::warning(code::NOT_MEASURED, &message);
+        }
+        let reversed = self.latencies.reversed.iter().skip(1);
+        let intervals = reversed.zip(self.class.milestones.array_windows());
+        for (count, [from, to]) in intervals.filter(|(count, _)| **count > 0) {
+            let message = format!(
+                "{prefix}{count} of {total} objects reached `{}` before `{}`, so they have no latency for that interval; if both states must hold, list both under `{}`",
+                to.name, from.name, to.name
             );
             findings::warning(code::NOT_MEASURED, &message);
         }

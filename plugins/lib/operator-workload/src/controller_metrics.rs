@@ -3,17 +3,22 @@
 //! A metric that the endpoint does not expose is absent from the report, and a warning names it. The label `bound`
 //! marks an incomplete value: `at-least` for a lower bound, and `partial` if the direction of the error is unknown.
 
-use std::{cell::RefCell, collections::BTreeSet};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+};
 
 use kperf_sdk::benchmark::{
     prelude::*,
     servers::{Measure, Observer},
 };
+use run_result::{component::NAMED_METRICS_PREFIX, observer_measures};
 use workload::label;
 
 use crate::{
+    activity::{self, Activity, ActivityReader},
+    costs,
     file::{Duration, Metrics},
-    idle::IdleTotal,
     names::{code, metric},
 };
 
@@ -21,13 +26,15 @@ use crate::{
 const SETTLE_MS: u64 = 200;
 /// A longer measurement needs a periodic scrape to show its peaks. It has none if it is shorter than the scrape interval.
 const MAX_UNSAMPLED_NS: u64 = 1_900_000_000;
+/// The first interval of the scrapes while the work queues drain. It grows, because each scrape adds a document to the report.
+const DRAIN_POLL_MS: u64 = 1000;
 
 const QUEUE_DEPTH: &str = "workqueue_depth";
 const QUEUE_WAIT: &str = "workqueue_queue_duration_seconds";
 const QUEUE_RETRIES: &str = "workqueue_retries_total";
-const RECONCILES: &str = "controller_runtime_reconcile_total";
+pub(crate) const RECONCILES: &str = "controller_runtime_reconcile_total";
 const ERRORS: &str = "controller_runtime_reconcile_errors_total";
-const REQUESTS: &str = "rest_client_requests_total";
+pub(crate) const REQUESTS: &str = "rest_client_requests_total";
 /// The metrics of client-go and controller-runtime, each with the label that names its controller.
 const SOURCES: [(&str, Option<&str>); 6] = [
     (QUEUE_DEPTH, Some("name")),
@@ -38,26 +45,35 @@ const SOURCES: [(&str, Option<&str>); 6] = [
     (REQUESTS, None),
 ];
 
-/// The values of the label `method` of [`REQUESTS`] that change an object.
-const WRITE_METHODS: [&str; 4] = ["POST", "PUT", "PATCH", "DELETE"];
-
 pub(crate) struct Controller {
     observer: Observer,
+    pub(crate) activity: ActivityReader,
     /// Without the query, which may contain a credential.
     pub(crate) address: String,
     interval_ns: u64,
     /// True if the user has named further metrics.
     has_selectors: bool,
+    /// The CPU time that one scrape has cost in the latest measurement.
+    pub(crate) seconds_per_scrape: Cell<f64>,
+    /// Set if the period has ended before the measurement.
+    stopped_ns: Cell<Option<u64>>,
+    /// The time within the period in which the controller had no load on purpose, such as `idle`.
+    pub(crate) pause_ns: Cell<u64>,
+    /// The lowest depth of all work queues before a step of a search. Other work may keep it above 0.
+    idle_depth: Cell<f64>,
     /// Every step of a search may have the same warnings.
     reported_warnings: RefCell<BTreeSet<String>>,
 }
 
 impl Controller {
     /// Validates the endpoint, without sending a request.
-    pub(crate) fn new(metrics: &Metrics) -> Result<Self, Failure> {
+    pub(crate) fn new(context: &RunContext, metrics: &Metrics) -> Result<Self, Failure> {
         let interval_ns =
             Duration::Text(metrics.interval.clone()).to_positive_ns("metrics.interval")?;
-        let observer = create_observer(metrics, metrics.selectors.iter().flatten().cloned())?;
+        let observer =
+            create_observer(metrics, metrics.selectors.iter().flatten().cloned(), "work")?;
+        let burst_observer = Observer::create(Some(&observe_entry(metrics, []).to_string()))?;
+        report_named_metrics(metrics);
         let address = [
             &metrics.url,
             &metrics.service,
@@ -68,14 +84,22 @@ impl Controller {
         .find_map(|address| address.as_ref()?.split('?').next());
         Ok(Self {
             observer,
+            activity: ActivityReader::new(context, metrics, burst_observer),
             address: address.unwrap_or("its pods").to_owned(),
             interval_ns,
             has_selectors: metrics.selectors.is_some(),
+            seconds_per_scrape: Cell::default(),
+            stopped_ns: Cell::default(),
+            pause_ns: Cell::default(),
+            idle_depth: Cell::new(f64::INFINITY),
             reported_warnings: RefCell::default(),
         })
     }
 
     pub(crate) fn start(&self, part: Option<&str>) -> Result<(), Failure> {
+        if part.is_some() {
+            self.activity.start_step();
+        }
         self.observer.start(part).map_err(|failure| {
             let message = format!(
                 "cannot scrape the controller's metrics from {}: {}",
@@ -85,18 +109,47 @@ impl Controller {
         })
     }
 
+    /// Waits for the work that outlasts the objects of a search step, such as the garbage collection of their children.
+    pub(crate) fn wait_for_queues(&self, timeout_ns: u64) -> Result<(), Failure> {
+        let deadline_ns = run::now_ns().saturating_add(timeout_ns);
+        let mut interval_ms = DRAIN_POLL_MS;
+        while let Some(depth) = self.activity.queue_depth() {
+            let is_drained = depth <= self.idle_depth.get();
+            if !is_drained && run::now_ns() < deadline_ns {
+                run::progress(&format!("waiting for the work queues, depth {depth}"), 0, 0);
+                run::sleep(interval_ms)?;
+                interval_ms += interval_ms / 4;
+                continue;
+            }
+            if !is_drained {
+                let message = "the work queues did not drain within `timeout` after a step, so a later step includes some of its work";
+                findings::warning(code::NOT_MEASURED, message);
+            }
+            self.idle_depth.set(depth);
+            break;
+        }
+        Ok(())
+    }
+
+    /// Ends the period before [`Self::finish`] does.
+    pub(crate) fn stop(&self) {
+        self.observer.stop();
+        self.stopped_ns.set(Some(run::now_ns()));
+    }
+
     /// Reports the metrics of a measurement with this many objects. `None` stands for a measurement that ended early,
-    /// which has the totals so far and no values per object.
+    /// which has the totals so far and no values per object. Returns the activity of a controller that ran throughout.
     pub(crate) fn finish(
         &self,
         start_ns: u64,
         objects: Option<u64>,
         labels: &[Label],
-    ) -> Result<(), Failure> {
+    ) -> Result<Option<Activity>, Failure> {
         let settled = objects.map_or(Ok(()), |_| run::sleep(SETTLE_MS));
         let objects = objects.filter(|_| settled.is_ok());
-        let lacks_samples =
-            (MAX_UNSAMPLED_NS..self.interval_ns).contains(&(run::now_ns() - start_ns));
+        let period_ns = self.stopped_ns.take().unwrap_or_else(run::now_ns) - start_ns;
+        let lacks_samples = (MAX_UNSAMPLED_NS..self.interval_ns).contains(&period_ns);
+        let seconds = period_ns.saturating_sub(self.pause_ns.take()).max(1) as f64 / 1e9;
         let mut observed = self.observer.finish(Some(objects.unwrap_or(0)));
         // The host omits the last scrape if the run is being stopped, which a sleep of 0 ms detects.
         let is_stale = run::sleep(0).is_err();
@@ -111,8 +164,16 @@ impl Controller {
             measures.iter_mut().for_each(mark_stale);
         }
         if !has_failed_scrape {
-            Self::report(measures, objects, lacks_samples, labels);
+            costs::report(measures, objects.unwrap_or(0), labels);
+            Self::report(measures, lacks_samples || objects.is_none(), labels);
         }
+        self.seconds_per_scrape
+            .set(costs::seconds_per_scrape(measures));
+        let activity = objects
+            .filter(|_| !has_failed_scrape && !is_stale)
+            .and_then(|objects| self.activity.finish(measures, seconds, objects, labels))
+            .filter(|_| !has_restarted(measures));
+        measures.retain(|measure| !observer_measures::covers(&measure.name));
         let is_optional = !self.has_selectors && lacks_only_optional_metrics(measures);
         for measure in measures {
             measure.labels.extend_from_slice(labels);
@@ -129,10 +190,10 @@ impl Controller {
                 "the first or the last scrape failed, so the `controller_*` metrics are omitted";
             self.warn_once(findings::warning, message);
         }
-        settled
+        settled.map(|()| activity)
     }
 
-    fn warn_once(&self, report: fn(&str, &str), message: &str) {
+    pub(crate) fn warn_once(&self, report: fn(&str, &str), message: &str) {
         if self
             .reported_warnings
             .borrow_mut()
@@ -142,91 +203,51 @@ impl Controller {
         }
     }
 
-    fn report(measures: &[Measure], objects: Option<u64>, lacks_samples: bool, labels: &[Label]) {
+    fn report(measures: &[Measure], lacks_samples: bool, labels: &[Label]) {
         let scraped = |source, statistic| scraped(measures, source, statistic).next();
-        let cpu = highest(measures, "component_cpu_time", None);
         let memory = highest(measures, "component_instance_memory", Some("max"));
         let (depth, wait) = (scraped(QUEUE_DEPTH, "max"), scraped(QUEUE_WAIT, "mean"));
-        let [retries, reconciles, errors, requests] =
-            [QUEUE_RETRIES, RECONCILES, ERRORS, REQUESTS].map(|source| scraped(source, "count"));
+        let [retries, reconciles, errors] =
+            [QUEUE_RETRIES, RECONCILES, ERRORS].map(|source| scraped(source, "count"));
         for (name, measure, unit) in [
-            (metric::CONTROLLER_CPU, cpu, "seconds"),
-            (metric::CONTROLLER_CPU_PER_OBJECT, cpu, "seconds"),
             (metric::CONTROLLER_PEAK_MEMORY, memory, "bytes"),
             (metric::CONTROLLER_PEAK_QUEUE_DEPTH, depth, "count"),
             (metric::CONTROLLER_QUEUE_WAIT, wait, "seconds"),
             (metric::CONTROLLER_QUEUE_RETRIES, retries, "count"),
             (metric::CONTROLLER_RECONCILES, reconciles, "count"),
             (metric::CONTROLLER_RECONCILE_ERRORS, errors, "count"),
-            (metric::CONTROLLER_REQUESTS_PER_OBJECT, requests, "requests"),
         ] {
-            let divisor = if name.ends_with("_per_object") {
-                objects
-            } else {
-                Some(1)
-            };
-            let (Some(measure), Some(divisor @ 1..)) = (measure, divisor) else {
+            let Some(measure) = measure else {
                 continue;
             };
-            let may_miss_peak =
-                name.starts_with("controller_peak_") && (lacks_samples || objects.is_none());
+            let may_miss_peak = name.starts_with("controller_peak_") && lacks_samples;
             let bound = label_value(measure, "bound").or(may_miss_peak.then_some("at-least"));
             let mut labels = labels.to_vec();
             labels.extend(bound.map(|bound| label("bound", bound)));
-            run::report_metric(name, measure.value / divisor as f64, unit, &labels);
+            run::report_metric(name, measure.value, unit, &labels);
         }
     }
 }
 
-/// Observes the controller during the idle period, which lies within the period of [`Controller`].
-pub(crate) struct IdleObserver(Observer);
-
-impl IdleObserver {
-    pub(crate) fn new(metrics: &Metrics) -> Result<Self, Failure> {
-        let writes = WRITE_METHODS.map(|method| format!("{REQUESTS}{{method={method:?}}}"));
-        create_observer(metrics, writes).map(Self)
-    }
-
-    /// Returns false if the controller is unreachable.
-    pub(crate) fn start(&self) -> bool {
-        // No load has this name, so the user's thresholds on the controller are not evaluated a second time.
-        self.0.start(Some("idle")).is_ok()
-    }
-
-    pub(crate) fn finish(&self) -> Vec<IdleTotal> {
-        let measures = &self.0.finish(Some(0)).measures;
-        if is_standby(measures) || has_failed_scrape(measures) {
-            return Vec::new();
-        }
-        let total = |metric, unit, measure: &Measure| IdleTotal {
-            metric,
-            unit,
-            value: measure.value,
-            bound: label_value(measure, "bound").map(str::to_owned),
-        };
-        let cpu = highest(measures, "component_cpu_time", None);
-        let reconciles = scraped(measures, RECONCILES, "count").next();
-        // A method has no series until the controller has used it.
-        let (writes, requests): (Vec<_>, Vec<_>) = scraped(measures, REQUESTS, "count")
-            .partition(|measure| label_value(measure, "method").is_some());
-        let totals = [
-            reconciles.map(|reconciles| total(metric::IDLE_RECONCILES, "count", reconciles)),
-            requests.first().map(|requests| IdleTotal {
-                value: writes.iter().fold(0.0, |sum, measure| sum + measure.value),
-                ..total(metric::IDLE_WRITES, "requests", requests)
-            }),
-            cpu.map(|cpu| total(metric::IDLE_CPU, "seconds", cpu)),
-        ];
-        totals.into_iter().flatten().collect()
-    }
+/// The default views show only the scraped metrics that the user has named.
+fn report_named_metrics(metrics: &Metrics) {
+    let selectors = metrics.selectors.iter().flatten();
+    let names = selectors.filter_map(|selector| selector.split('{').next());
+    run::report_fact(
+        &format!("{NAMED_METRICS_PREFIX}controller"),
+        &Value::from_iter(names.map(str::trim)).to_string(),
+    );
 }
 
-/// Validates the endpoint. The observer scrapes [`SOURCES`] and `selectors`.
-fn create_observer(
+/// Validates the endpoint. The observer scrapes [`SOURCES`] and `selectors`. `costs` names the kind of its periods for the host.
+pub(crate) fn create_observer(
     metrics: &Metrics,
     selectors: impl IntoIterator<Item = String>,
+    costs: &str,
 ) -> Result<Observer, Failure> {
-    Observer::create(Some(&observe_entry(metrics, selectors).to_string())).map_err(|failure| {
+    let mut entry = observe_entry(metrics, selectors);
+    entry["costs"] = json!(costs);
+    Observer::create(Some(&entry.to_string())).map_err(|failure| {
         let key = format!("metrics.{}", failure.find_hint("key").unwrap_or_default());
         Failure::invalid_config(key.trim_end_matches('.'), failure.message)
     })
@@ -248,6 +269,7 @@ fn observe_entry(metrics: &Metrics, further_selectors: impl IntoIterator<Item = 
             _ => name.to_owned(),
         });
         entry["metrics"] = selectors.into_iter().chain(further_selectors).collect();
+        entry["groups"] = activity::groups();
     }
     entry
 }
@@ -272,18 +294,24 @@ fn lacks_only_optional_metrics(measures: &[Measure]) -> bool {
     has_controller && has_usage && !SOURCES.iter().all(|&(name, _)| is_exposed(name))
 }
 
-fn is_standby(measures: &[Measure]) -> bool {
+pub(crate) fn is_standby(measures: &[Measure]) -> bool {
     let leader = highest(measures, "component_leader", None);
     leader.is_some_and(|leader| leader.value == 0.0 || is_bound(leader))
 }
 
+/// The objects have then waited for the restart, which no figure of a work queue shows.
+fn has_restarted(measures: &[Measure]) -> bool {
+    let restarts = highest(measures, "component_restarts", None);
+    restarts.is_some_and(|restarts| restarts.value > 0.0) || run::planned_restart().is_some()
+}
+
 /// The number of restarts is a bound only if the first or the last scrape failed.
-fn has_failed_scrape(measures: &[Measure]) -> bool {
+pub(crate) fn has_failed_scrape(measures: &[Measure]) -> bool {
     highest(measures, "component_restarts", None).is_some_and(is_bound)
 }
 
 /// Returns one statistic of each selector of a scraped metric.
-fn scraped<'a>(
+pub(crate) fn scraped<'a>(
     measures: &'a [Measure],
     source: &'a str,
     statistic: &'a str,
@@ -294,7 +322,7 @@ fn scraped<'a>(
     })
 }
 
-fn highest<'a>(
+pub(crate) fn highest<'a>(
     measures: &'a [Measure],
     name: &str,
     statistic: Option<&str>,
@@ -323,7 +351,7 @@ fn is_bound(measure: &Measure) -> bool {
     label_value(measure, "bound").is_some()
 }
 
-fn label_value<'a>(measure: &'a Measure, key: &str) -> Option<&'a str> {
+pub(crate) fn label_value<'a>(measure: &'a Measure, key: &str) -> Option<&'a str> {
     let label = measure.labels.iter().find(|label| label.key == key)?;
     Some(&label.value)
 }

@@ -12,7 +12,7 @@ use crate::descriptors;
 pub const MAX_OBJECTS: u64 = 100_000;
 pub(crate) const DEFAULT_COUNT: u64 = 100;
 pub(crate) const DEFAULT_RATE: f64 = 10.0;
-/// A tracker has at most 32 checks and 32 captures.
+/// The length of a list of states.
 const MAX_CONDITIONS: usize = 8;
 /// Each class has its own watch.
 const MAX_CLASSES: usize = 16;
@@ -31,14 +31,16 @@ const MAX_SECONDS: f64 = 100.0 * 365.0 * 86_400.0;
 ], "x-common-keys" = {
     "manifest_files": {"file": "manifest"}, "templates": ["manifest", "update"],
     "variants": {"classes": [
-        "manifest", "file", "milestones", "ready", "failed", "update", "updated", "observedGeneration", "lifetime",
+        "manifest", "file", "milestones", "ready", "failed", "update", "updated", "observedGeneration",
+        "readyAfterUpdate", "gone", "lifetime",
     ]},
 }, "x-setup" = {"namespace_prefix": "operator", "deferred": true, "unlimited": true}))]
 #[schemars(extend("x-strict-fields" = true))]
 #[schemars(extend("x-results" = descriptors::RESULTS, "x-metrics" = descriptors::metric_descriptors()))]
 #[schemars(extend("x-milestones" = descriptors::milestone_chain(), "x-result-labels" = {"class": "classes"}))]
 #[schemars(extend("x-result-keys" = {
-    "update_to_reconciled": "update", "controller_*": "metrics", "idle_*": "idle", "objects_existing": "lifetime",
+    "update_to_reconciled": "update", "controller_*": "metrics", "queue_*": "metrics", "component:controller": "metrics",
+    "idle_*": "idle", "objects_existing": "lifetime", "component_growth*": "lifetime",
 }))]
 #[schemars(extend("x-live-results" = ["create_to_ready", "update_to_reconciled", "delete_to_gone"]))]
 #[schemars(extend("if" = {"not": {"required": ["classes"]}}, "then" = {"required": ["ready"]}))]
@@ -48,8 +50,8 @@ pub struct OperatorFile {
     /// The variables whose values differ between objects. The host has substituted all others.
     #[serde(default)]
     variables: Map<String, Value>,
-    /// The manifest of the objects to measure. Its `metadata.name` must contain `$index`. Set either `manifest` or
-    /// `file`.
+    /// The manifest of the objects to measure. It needs `$index` in `metadata.name`, or `metadata.generateName`. Set either
+    /// `manifest` or `file`.
     manifest: Option<Map<String, Value>>,
     /// A file with the manifest, relative to the operator file.
     file: Option<String>,
@@ -78,21 +80,25 @@ pub struct OperatorFile {
     /// States before `ready`, in order. Each has the keys of `ready`, and a `name`.
     #[schemars(length(max = MAX_CONDITIONS))]
     milestones: Option<Vec<NamedCondition>>,
-    /// When an object is ready. Required, unless each class has its own.
-    ready: Option<Condition>,
-    /// One or more states, with the keys of `ready`, in which an object has failed.
-    failed: Option<Conditions>,
+    /// When an object is ready: a state, or a list of states that must all hold. Required, unless each class has its own.
+    ready: Option<OneOrMany<Condition>>,
+    /// When an object has failed: a state with the keys of `ready`, or a list of states of which one suffices.
+    failed: Option<OneOrMany<Condition>>,
     /// How long to change nothing after all objects are ready. The `idle_*` metrics show what the controller does in that
     /// time. Excludes `lifetime`.
     pub(crate) idle: Option<Duration>,
     /// A JSON merge patch that changes the spec of each object. Without it, updates are not measured.
     update: Option<Map<String, Value>>,
     /// When an update is reconciled, for a controller that writes no `observedGeneration`, or if the update changes the field
-    /// of `ready`. It has the keys of `ready`, and must not hold before the update.
-    updated: Option<Condition>,
+    /// of `ready`. It has the syntax of `ready`, and must not hold before the update.
+    updated: Option<OneOrMany<Condition>>,
     /// JSON pointer to the generation that the controller has reconciled. Defaults to `/status/observedGeneration` or,
-    /// if the objects lack that field, to `observedGeneration` of the `ready` condition.
+    /// if the objects lack that field, to `observedGeneration` of the conditions of `ready`.
     observed_generation: Option<String>,
+    /// `false` if the update ends readiness, as a suspension does. By default, an update is reconciled only when `ready` holds too.
+    ready_after_update: Option<bool>,
+    /// One or more kinds of children that must be gone too, before a deleted object counts as gone.
+    gone: Option<OneOrMany<GoneEntry>>,
     /// A mix of different objects. A class inherits the keys that it does not set.
     #[schemars(length(min = 1, max = MAX_CLASSES))]
     pub(crate) classes: Option<Vec<ClassEntry>>,
@@ -136,15 +142,19 @@ pub(crate) struct ClassEntry {
     #[schemars(length(max = MAX_CONDITIONS))]
     pub(crate) milestones: Option<Vec<NamedCondition>>,
     /// Replaces `ready`.
-    pub(crate) ready: Option<Condition>,
+    pub(crate) ready: Option<OneOrMany<Condition>>,
     /// Replaces `failed`.
-    pub(crate) failed: Option<Conditions>,
+    pub(crate) failed: Option<OneOrMany<Condition>>,
     /// Replaces `update`. With `null`, the class has no update.
     pub(crate) update: Option<Map<String, Value>>,
     /// Replaces `updated`.
-    pub(crate) updated: Option<Condition>,
+    pub(crate) updated: Option<OneOrMany<Condition>>,
     /// Replaces `observedGeneration`.
     pub(crate) observed_generation: Option<String>,
+    /// Replaces `readyAfterUpdate`.
+    pub(crate) ready_after_update: Option<bool>,
+    /// Replaces `gone`.
+    pub(crate) gone: Option<OneOrMany<GoneEntry>>,
 }
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -234,24 +244,34 @@ impl Duration {
     }
 }
 
-/// Set either `condition` or `field`.
+/// Set one of `condition`, `field`, `allOf` and `anyOf`.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(rename = "states")]
 pub(crate) struct Condition {
-    /// The type of a status condition, such as `Ready`.
+    /// The type of a status condition, such as `Ready`. Case is ignored.
     pub(crate) condition: Option<String>,
     /// JSON pointer to a field, such as `/status/phase`. `[key=value]` selects an element of a list.
     pub(crate) field: Option<String>,
-    /// The value of `field`, or the status of `condition`. Without it, the field must exist, and the condition must be `True`.
+    /// The value of `field`, or the status of `condition`. Without it, the field must exist and be neither `false` nor empty, and
+    /// the condition must be `True`.
     #[schemars(extend("x-keeps-text" = true))]
     pub(crate) equals: Option<Value>,
-    /// Evaluates `condition` or `field` on an object that the measured object owns.
+    /// Instead of `equals`: with `true`, the field or condition must not exist. With `false`, any value suffices.
+    pub(crate) absent: Option<bool>,
+    /// States that must all hold at the same time.
+    #[schemars(length(min = 1, max = MAX_CONDITIONS))]
+    pub(crate) all_of: Option<Vec<Condition>>,
+    /// States of which one must hold.
+    #[schemars(length(min = 1, max = MAX_CONDITIONS))]
+    pub(crate) any_of: Option<Vec<Condition>>,
+    /// Evaluates the state on an object that the measured object owns.
     pub(crate) child: Option<Child>,
 }
 
-/// Set either `condition` or `field`.
+/// Set one of `condition`, `field`, `allOf` and `anyOf`.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NamedCondition {
     /// Names the latencies `create_to_NAME` and `PREVIOUS_to_NAME`.
     #[schemars(pattern(r"^[A-Za-z][A-Za-z0-9_-]{0,62}$"))]
@@ -264,6 +284,14 @@ pub(crate) struct NamedCondition {
     #[schemars(extend("x-keeps-text" = true))]
     equals: Option<Value>,
     /// As in `ready`.
+    absent: Option<bool>,
+    /// As in `ready`.
+    #[schemars(with = "Option<Vec<ConditionReference>>", length(min = 1, max = MAX_CONDITIONS))]
+    all_of: Option<Vec<Condition>>,
+    /// As in `ready`.
+    #[schemars(with = "Option<Vec<ConditionReference>>", length(min = 1, max = MAX_CONDITIONS))]
+    any_of: Option<Vec<Condition>>,
+    /// As in `ready`.
     child: Option<Child>,
 }
 
@@ -273,20 +301,59 @@ impl NamedCondition {
             condition: self.condition.clone(),
             field: self.field.clone(),
             equals: self.equals.clone(),
+            absent: self.absent,
+            all_of: self.all_of.clone(),
+            any_of: self.any_of.clone(),
             child: self.child.clone(),
         }
+    }
+}
+
+/// Refers to the schema of [`Condition`] instead of repeating it. That schema is in `$defs` because it is recursive.
+enum ConditionReference {}
+
+impl JsonSchema for ConditionReference {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        "ConditionReference".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        schemars::json_schema!({"$ref": format!("#/$defs/{}", Condition::schema_name())})
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(untagged)]
 #[schemars(inline)]
-pub(crate) enum Conditions {
-    Many(#[schemars(length(max = MAX_CONDITIONS))] Vec<Condition>),
-    One(Condition),
+pub(crate) enum OneOrMany<T> {
+    Many(#[schemars(length(max = MAX_CONDITIONS))] Vec<T>),
+    One(T),
 }
 
-/// Objects with an owner reference to a measured object. The first child that meets the condition counts.
+impl<T> OneOrMany<T> {
+    /// Returns each entry with its place in the file. `key` is the place of the whole value.
+    pub(crate) fn entries(&self, key: &str) -> Vec<(String, &T)> {
+        match self {
+            Self::One(entry) => vec![(key.to_owned(), entry)],
+            Self::Many(entries) => (entries.iter().enumerate())
+                .map(|(index, entry)| (format!("{key}[{index}]"), entry))
+                .collect(),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct GoneEntry {
+    /// As in `ready`. All of these children must be gone.
+    pub(crate) child: Child,
+}
+
+/// Objects that a measured object owns, directly or through other objects.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Child {
@@ -350,6 +417,8 @@ impl OperatorFile {
             update: self.update.clone(),
             updated: self.updated.clone(),
             observed_generation: self.observed_generation.clone(),
+            ready_after_update: self.ready_after_update,
+            gone: self.gone.clone(),
         }
     }
 

@@ -1,13 +1,17 @@
 //! Measures what a controller does while its objects are ready and nothing changes. An endless reconcile shows here.
 
-use std::collections::BTreeMap;
+use std::{cell::Cell, collections::BTreeMap};
 
-use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::benchmark::{
+    prelude::*,
+    servers::{Measure, Observer},
+};
 use workload::label;
 
 use crate::{
     class::Class,
-    controller_metrics::IdleObserver,
+    controller_metrics::{create_observer, has_failed_scrape, is_standby},
+    costs::{self, Requests, Total},
     file::{Duration, Metrics},
     names::metric,
     object::Write,
@@ -26,15 +30,40 @@ const NS_PER_MINUTE: f64 = 60e9;
 pub(crate) struct IdlePeriod {
     pub(crate) duration_ns: u64,
     controller: Option<IdleObserver>,
+    cpu: Cell<Option<IdleCpu>>,
 }
 
-/// An amount of work in the idle period.
-pub(crate) struct IdleTotal {
-    pub(crate) metric: &'static str,
-    pub(crate) unit: &'static str,
-    pub(crate) value: f64,
-    /// The label `bound` of an incomplete value.
-    pub(crate) bound: Option<String>,
+/// Waits for the end of the measurement, when the cost of a scrape is known.
+struct IdleCpu {
+    gross: Total,
+    /// An endpoint reports its CPU time within a scrape, so one scrape lies between its two values.
+    scrapes: f64,
+    object_minutes: f64,
+}
+
+/// Observes the controller during the idle period, which lies within the period of the measurement. The host pauses all
+/// periodic scrapes meanwhile.
+struct IdleObserver(Observer);
+
+impl IdleObserver {
+    fn new(metrics: &Metrics) -> Result<Self, Failure> {
+        create_observer(metrics, [], "idle").map(Self)
+    }
+
+    /// Returns false if the controller is unreachable.
+    fn start(&self) -> bool {
+        // No load has this name, so the user's thresholds on the controller are not evaluated a second time.
+        self.0.start(Some("idle")).is_ok()
+    }
+
+    /// Returns nothing unless the first and the last scrape have reached the leader.
+    fn finish(&self) -> Vec<Measure> {
+        let measures = self.0.finish(Some(0)).measures;
+        if is_standby(&measures) || has_failed_scrape(&measures) {
+            return Vec::new();
+        }
+        measures
+    }
 }
 
 impl IdlePeriod {
@@ -42,6 +71,7 @@ impl IdlePeriod {
         Ok(Self {
             duration_ns: duration.to_positive_ns("idle")?,
             controller: metrics.map(IdleObserver::new).transpose()?,
+            cpu: Cell::default(),
         })
     }
 
@@ -62,7 +92,7 @@ impl IdlePeriod {
         let (before, start_ns) = (counts(population), run::now_ns());
         let waited = wait(population, self.duration_ns).and_then(|()| catch_up(population));
         let (after, end_ns) = (counts(population), run::now_ns());
-        let totals = controller.map_or_else(Vec::new, IdleObserver::finish);
+        let measures = controller.map_or_else(Vec::new, IdleObserver::finish);
         let behind = waited?;
         let minutes = (end_ns - start_ns) as f64 / NS_PER_MINUTE;
         let mut all_objects = 0;
@@ -78,31 +108,43 @@ impl IdlePeriod {
             }
             let objects = results.planned(Write::Create);
             all_objects += objects;
-            let changes = IdleTotal {
-                metric: metric::IDLE_CHANGES,
-                unit: "count",
+            let changes = Total {
                 value: (after.events - before.events) as f64,
                 // A list shows only the last of the changes that the watch has missed.
                 bound: (after.relists > before.relists || behind[class] > 0)
                     .then(|| "at-least".to_owned()),
             };
-            changes.report(objects as f64 * minutes, results.labels.clone());
-        }
-        for total in totals {
-            total.report(
-                all_objects as f64 * minutes,
-                Vec::from_iter(part.map(|part| label("part", part))),
+            let object_minutes = objects as f64 * minutes;
+            changes.report_per(
+                object_minutes,
+                metric::IDLE_CHANGES,
+                "count",
+                &results.labels,
             );
         }
+        let object_minutes = all_objects as f64 * minutes;
+        let labels = Vec::from_iter(part.map(|part| label("part", part)));
+        if let Some(reconciles) = costs::reconciles(&measures) {
+            reconciles.report_per(object_minutes, metric::IDLE_RECONCILES, "count", &labels);
+        }
+        if let Some(requests) = Requests::from_measures(&measures) {
+            let writes = requests.writes();
+            writes.report_per(object_minutes, metric::IDLE_WRITES, "requests", &labels);
+        }
+        self.cpu
+            .set(costs::gross_cpu(&measures).map(|gross| IdleCpu {
+                gross,
+                scrapes: costs::scrapes(&measures),
+                object_minutes,
+            }));
         Ok(unobserved)
     }
-}
 
-impl IdleTotal {
-    fn report(self, object_minutes: f64, mut labels: Vec<Label>) {
-        labels.extend(self.bound.map(|bound| label("bound", bound)));
-        if object_minutes > 0.0 {
-            run::report_metric(self.metric, self.value / object_minutes, self.unit, &labels);
+    /// Reports the CPU time of the latest period, without the run's own scrapes.
+    pub(crate) fn report_cpu(&self, seconds_per_scrape: f64, labels: &[Label]) {
+        if let Some(cpu) = self.cpu.take() {
+            let own = cpu.gross.minus(cpu.scrapes * seconds_per_scrape);
+            own.report_per(cpu.object_minutes, metric::IDLE_CPU, "seconds", labels);
         }
     }
 }

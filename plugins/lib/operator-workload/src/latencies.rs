@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::{
     prelude::*,
-    tracking::{LatencyRecorder, ObjectLatency},
+    tracking::{LatencyRecorder, NamedLatency, ObjectLatency},
 };
 
 use crate::{
@@ -15,6 +15,9 @@ use crate::{
     names::metric,
     object::{EventTime, Object, Write},
 };
+
+/// Events of different watches that arrive within this time may have happened in either order.
+const MAX_WATCH_SKEW_NS: u64 = 250_000_000;
 
 /// Where a latency starts and ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +37,13 @@ impl Span {
     }
 }
 
+/// For how long an object has waited for the goal of a write, without reaching it.
+#[derive(Clone, Copy)]
+pub(crate) struct Wait {
+    pub(crate) write: Write,
+    pub(crate) age_ns: u64,
+}
+
 struct Distribution {
     name: String,
     span: Span,
@@ -42,15 +52,34 @@ struct Distribution {
     ended: Vec<ObjectLatency>,
     /// The objects whose sample is outstanding, by ID, with the time at which their write was sent.
     pending: BTreeMap<u64, u64>,
+    /// The samples of the objects that have not ended, by ID.
+    by_object: BTreeMap<u64, ObjectLatency>,
     has_started: bool,
+    /// True once an update or a delete has ended.
+    has_samples: bool,
+    /// The objects that need no sample, because their TTL has made the delete unnecessary.
+    expired: u64,
+}
+
+impl Distribution {
+    fn record(&mut self, id: u64, latency: ObjectLatency) {
+        self.ended.push(latency);
+        self.by_object.insert(id, latency);
+    }
 }
 
 /// The summary of a distribution in the report.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct MeanLatency {
     pub name: String,
     pub class: String,
     pub seconds: f64,
+    pub count: u64,
+    /// The write that starts the latency, such as `create`.
+    pub verb: &'static str,
+    pub min_seconds: f64,
+    pub median_seconds: f64,
+    pub max_seconds: f64,
     /// False for a latency that spans several milestones, such as `create_to_ready` if another milestone precedes `ready`.
     pub is_segment: bool,
 }
@@ -61,6 +90,10 @@ pub(crate) struct Latencies {
     pub(crate) skipped: Vec<u64>,
     /// The number of objects that have reached each milestone before `ready` at an unknown time.
     pub(crate) untimed: Vec<u64>,
+    /// The number of objects that have reached each milestone before the previous one.
+    pub(crate) reversed: Vec<u64>,
+    /// For each milestone, how long it may seem to precede the previous one.
+    tolerances_ns: Vec<u64>,
     /// The objects that have reached the goal of their create, but whose events may still show further milestones.
     unsettled: BTreeSet<u64>,
 }
@@ -108,13 +141,20 @@ impl Latencies {
                 span,
                 ended: Vec::new(),
                 pending: BTreeMap::new(),
+                by_object: BTreeMap::new(),
                 has_started: false,
+                has_samples: false,
+                expired: 0,
             })
         });
         Ok(Self {
             distributions: distributions.collect::<Result<_, Failure>>()?,
             skipped: vec![0; class.milestones.len()],
             untimed: vec![0; class.milestones.len() - 1],
+            reversed: vec![0; class.milestones.len()],
+            tolerances_ns: Vec::from_iter(
+                (0..class.milestones.len()).map(|to| tolerance_ns(class, to)),
+            ),
             unsettled: BTreeSet::new(),
         })
     }
@@ -145,12 +185,19 @@ impl Latencies {
             is_exact: true,
         };
         let ready = object.milestones.last().copied().flatten();
-        for distribution in self.of_write(Write::Create) {
+        for distribution in &mut self.distributions {
             let Span::Milestones { from, to } = distribution.span else {
                 continue;
             };
             let start = from.map_or(Some(created), |from| object.milestones[from]);
-            let sample = match (start, object.milestones[to]) {
+            let end = object.milestones[to];
+            let is_reversed = from.is_some()
+                && start.zip(end).is_some_and(|(start, end)| {
+                    start.is_exact && end.at_ns + self.tolerances_ns[to] < start.at_ns
+                });
+            let sample = match (start, end) {
+                // The object may leave the later state, and take any time to return to it.
+                _ if is_reversed => LatencySample::Untimed(None),
                 (Some(start), Some(end)) if start.is_exact => sample(start.at_ns, end),
                 (None, _) | (_, None) if !is_final => continue,
                 // The object has skipped a milestone, or its start is unknown.
@@ -159,10 +206,14 @@ impl Latencies {
                 }),
             };
             if distribution.pending.remove(&id).is_some() {
-                distribution.ended.push(ObjectLatency {
-                    arrival_ns: created.at_ns,
-                    sample,
-                });
+                self.reversed[to] += u64::from(is_reversed);
+                distribution.record(
+                    id,
+                    ObjectLatency {
+                        arrival_ns: created.at_ns,
+                        sample,
+                    },
+                );
             }
         }
         if is_final || object.milestones.iter().all(Option::is_some) {
@@ -185,10 +236,47 @@ impl Latencies {
     ) {
         for distribution in self.of_write(write) {
             let was_sent = distribution.pending.remove(&id).is_some();
-            distribution.ended.push(ObjectLatency {
-                arrival_ns: if was_sent { sent_ns } else { 0 },
-                sample: end.map_or(LatencySample::Unfinished, |end| sample(sent_ns, end)),
-            });
+            distribution.has_samples = true;
+            distribution.record(
+                id,
+                ObjectLatency {
+                    arrival_ns: if was_sent { sent_ns } else { 0 },
+                    sample: end.map_or(LatencySample::Unfinished, |end| sample(sent_ns, end)),
+                },
+            );
+        }
+    }
+
+    /// Returns and forgets the latencies of an object. `wait` is the age of those that start at its write, and have not ended.
+    pub(crate) fn take_of_object(&mut self, id: u64, wait: Option<Wait>) -> Vec<NamedLatency> {
+        let latencies = self.distributions.iter_mut().filter_map(|distribution| {
+            let ObjectLatency { arrival_ns, sample } = match distribution.by_object.remove(&id) {
+                Some(latency) => latency,
+                None => ObjectLatency {
+                    arrival_ns: *distribution.pending.get(&id)?,
+                    sample: LatencySample::Unfinished,
+                },
+            };
+            let starts_at_write =
+                !matches!(distribution.span, Span::Milestones { from: Some(_), .. });
+            let wait =
+                wait.filter(|wait| starts_at_write && wait.write == distribution.span.write());
+            Some(NamedLatency {
+                name: distribution.name.clone(),
+                arrival_ns,
+                sample: match (sample, wait) {
+                    (LatencySample::Unfinished, Some(wait)) => LatencySample::Pending(wait.age_ns),
+                    _ => sample,
+                },
+            })
+        });
+        latencies.collect()
+    }
+
+    pub(crate) fn on_expired(&mut self, id: u64) {
+        for distribution in self.of_write(Write::Delete) {
+            distribution.pending.remove(&id);
+            distribution.expired += 1;
         }
     }
 
@@ -236,6 +324,7 @@ impl Latencies {
     }
 
     /// Adds the distributions to the report. A measurement that was cut short omits those of the writes that it never began.
+    /// If all objects have expired, there is no distribution of deletes.
     pub(crate) fn finish(
         self,
         class: &Class,
@@ -249,11 +338,19 @@ impl Latencies {
             {
                 continue;
             }
+            if distribution.expired > 0 && !distribution.has_samples {
+                continue;
+            }
             let latency = distribution.recorder.finish()?;
             means.extend((latency.count > 0).then(|| MeanLatency {
                 name: distribution.name,
                 class: class.name.clone(),
                 seconds: latency.mean_ns / 1e9,
+                count: latency.count,
+                verb: distribution.span.write().verb(),
+                min_seconds: latency.min_ns as f64 / 1e9,
+                median_seconds: latency.p50_ns as f64 / 1e9,
+                max_seconds: latency.max_ns as f64 / 1e9,
                 is_segment: !matches!(
                     distribution.span,
                     Span::Milestones {
@@ -267,7 +364,19 @@ impl Latencies {
     }
 }
 
-/// A milestone that precedes an earlier one has a latency of 0.
+/// A single watch delivers its events in order.
+fn tolerance_ns(class: &Class, to: usize) -> u64 {
+    let pair = &class.milestones[to.saturating_sub(1)..=to];
+    let tests = pair
+        .iter()
+        .flat_map(|milestone| milestone.goal.state.tests());
+    match BTreeSet::from_iter(tests.map(|test| test.check_id.source)).len() {
+        1 => 0,
+        _ => MAX_WATCH_SKEW_NS,
+    }
+}
+
+/// Events of different watches that seem to be in the wrong order are 0 apart.
 fn sample(start_ns: u64, end: EventTime) -> LatencySample {
     let latency_ns = end.at_ns.saturating_sub(start_ns);
     match end.is_exact {

@@ -39,13 +39,21 @@ impl Extension {
     }
 }
 
-/// Returns how much the latency rose, if it rose steadily. After a stall, the latency falls again instead.
+/// Returns how much the latency rose, if it rose steadily throughout the step, or in its last third because a burst had ended.
+/// After a stall, the latency falls again instead.
 /// `times_ns` has the timestamps of each object's request and of its watch event.
 pub(crate) fn added_delay_seconds(mut times_ns: Vec<(u64, u64)>, rate: f64) -> Option<f64> {
     if rate <= 0.0 || times_ns.len() < GROUPS * MIN_GROUP_SIZE {
         return None;
     }
     times_ns.sort_unstable();
+    let end_count = (times_ns.len() / 3).max(GROUPS * MIN_GROUP_SIZE);
+    let end = times_ns.get(times_ns.len() - end_count..)?;
+    latency_rise(&times_ns, rate).or_else(|| latency_rise(end, rate))
+}
+
+/// `times_ns` is in the order of the requests.
+fn latency_rise(times_ns: &[(u64, u64)], rate: f64) -> Option<f64> {
     // Delayed requests arrive in a burst, which builds a queue even in a controller that can keep the rate.
     // So the delay after the scheduled time of each request, `index / rate`, must rise too.
     let behind_schedule = times_ns
@@ -137,6 +145,20 @@ mod tests {
                 is_growing,
                 "{seconds}"
             );
+        }
+    }
+
+    #[test]
+    fn detects_a_backlog_that_begins_when_a_burst_ends() {
+        // A token bucket of 10 per second has a burst of 100, which lasts for 100 s at 11 per second.
+        for (seconds, is_growing) in [(100, false), (150, true)] {
+            let times_ns = (0..11 * seconds).map(|index: u64| {
+                let sent_ms = index * 1000 / 11;
+                let done_ms = sent_ms.max(index.saturating_sub(100) * 100);
+                (sent_ms * 1_000_000, done_ms * 1_000_000)
+            });
+            let delay = added_delay_seconds(times_ns.collect(), 11.0);
+            assert_eq!(delay.is_some(), is_growing, "{seconds}");
         }
     }
 

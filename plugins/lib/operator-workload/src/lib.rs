@@ -6,18 +6,25 @@
 //!        controller_metrics, idle → report ← class_results (latencies, problems, gauges), timeline
 //! ```
 //!
+//! `activity` sums up the work queues of the controller, and `bottleneck` decides why it is slow.
+//!
 //! In batches, all objects are created, then all are updated, and then all are deleted. In a flow, each object has a
 //! `lifetime` and proceeds independently. `mode` has the differences.
 //!
 //! Each latency starts when the object's own request is sent, and ends when the watch event arrives.
 //! `docs/reference/operator.md` describes the results.
 
+mod activity;
+pub mod bottleneck;
 mod class;
 mod class_results;
 mod controller_metrics;
+mod costs;
 pub mod descriptors;
+mod early_stop;
 mod file;
 mod gauge;
+mod generation;
 mod goal;
 mod idle;
 mod latencies;
@@ -26,9 +33,12 @@ mod measurement;
 mod mode;
 pub mod names;
 mod object;
+mod object_results;
+mod ownership;
 mod population;
 mod preview;
 mod problems;
+mod restart;
 mod schedule;
 mod status_text;
 mod template;
@@ -51,6 +61,7 @@ use crate::{
     schedule::{Length, Mix, Pace, Plan},
 };
 pub use crate::{
+    class_results::Completions,
     file::{MAX_OBJECTS, OperatorFile},
     latencies::MeanLatency,
     measurement::Measurement,
@@ -125,7 +136,9 @@ impl OperatorWorkload {
                 .map(|duration| IdlePeriod::new(duration, file.metrics.as_ref()))
                 .transpose()?,
             timeout_ns: file.timeout.to_positive_ns("timeout")?,
-            controller: file.metrics.as_ref().map(Controller::new).transpose()?,
+            controller: (file.metrics.as_ref())
+                .map(|metrics| Controller::new(context, metrics))
+                .transpose()?,
             has_flow_metrics: file.has_flow_keys() || thresholds.iter().any(is_on_flow_metric),
             thresholds,
             ready_name: metric::CREATE_TO_READY,
@@ -162,6 +175,7 @@ impl OperatorWorkload {
     /// Checks the file for a run of its own.
     pub fn check_run(&self) -> Result<(), Failure> {
         self.plan.check(self.mode)?;
+        restart::check(&self.plan, &self.thresholds)?;
         let mix = self.mix();
         let existing: f64 = (self.classes.iter().enumerate())
             .filter_map(|(index, class)| {
@@ -197,6 +211,27 @@ impl OperatorWorkload {
         })
     }
 
+    /// Explains a whole run whose objects were too slow for a threshold or the timeout, or whose backlog grew in a work queue.
+    pub fn diagnose(&self, measurement: &Measurement) -> Option<bottleneck::Diagnosis> {
+        // The results of a whole run belong to no part.
+        let has_failed = |threshold: &&String| {
+            let results = run::evaluate("", &[thresholds::comparison(threshold).to_owned()], None);
+            (results.iter().flatten()).any(|result| result.status == ThresholdStatus::Failed)
+                || measurement.exceeds_window_limit(threshold)
+        };
+        self.controller.as_ref()?;
+        let limits =
+            (self.thresholds.iter()).filter(|threshold| measurement.limits_delay(threshold));
+        let failed = Vec::from_iter(limits.filter(has_failed).cloned());
+        let diagnosis =
+            bottleneck::diagnose(&[&measurement.controller_results(self, &failed)?], None)?;
+        let has_timed_out = measurement.unfinished > 0
+            && (measurement.problems.iter()).any(|problem| !problem.is_tolerated);
+        // The backlog of a healthy controller also grows at first, until its first objects are ready.
+        let is_overloaded = measurement.is_backlog_growing() && diagnosis.has_backlog;
+        (has_timed_out || is_overloaded || !failed.is_empty()).then_some(diagnosis)
+    }
+
     pub fn measure_step(&self, step: &Step<'_>) -> Result<Measurement, Failure> {
         let plan = Plan {
             pace: Pace::Constant(step.rate),
@@ -216,6 +251,31 @@ impl OperatorWorkload {
                 extension,
             }),
         })
+    }
+
+    /// Takes one unmeasured object of each of these classes through its lifecycle, before the step `name`. Returns false if one
+    /// of them timed out. Otherwise the controller has finished the work that it had queued before.
+    pub fn probe(&self, classes: &[usize], name: &str) -> Result<bool, Failure> {
+        let plan = Plan {
+            pace: Pace::Unlimited,
+            ..self.plan.clone()
+        };
+        let extension = Extension {
+            base_count: 0,
+            max_count: 0,
+        };
+        let params = Params {
+            workload: self,
+            plan: &plan,
+            step: Some(SearchStep { name, extension }),
+        };
+        measurement::probe(params, classes)
+    }
+
+    /// Waits until the controller's work queues have drained, if its metrics show them.
+    pub fn wait_for_queues(&self) -> Result<(), Failure> {
+        (self.controller.iter())
+            .try_for_each(|controller| controller.wait_for_queues(self.timeout_ns))
     }
 
     /// A flow has settled once its first objects are deleted.

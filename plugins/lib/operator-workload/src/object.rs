@@ -10,13 +10,17 @@
 //!        └────────────────────────── rest_before, if there is a next_write ───────────────────────┘
 //! ```
 //!
-//! A new object starts at `Queued`. A write can also end early, for example if the server rejects it. The tests have a table of
-//! the transitions.
+//! A new object starts at `Queued`. A write can also end early, for example if the server rejects it, or if a TTL deletes the
+//! object. The tests have a table of the transitions.
+
+use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::cluster::WrittenObject;
 
 use crate::{
-    class::{Class, GENERATION, Update, UpdateEnd},
+    class::{Class, Update, UpdateEnd},
+    generation,
+    goal::{Current, Goal},
     watch::{OWN, Observation},
 };
 
@@ -87,6 +91,8 @@ pub(crate) enum Outcome {
     Failed(usize),
     /// Something else has deleted the object, or removed its labels.
     Vanished,
+    /// The object's TTL has deleted it when only its delete was left. This is a success without a latency.
+    Expired,
     TimedOut,
     /// The controller writes no generation, so the update was not sent.
     NoGeneration,
@@ -104,7 +110,9 @@ pub(crate) struct Object {
     /// The value of `$index`.
     pub(crate) index: u64,
     pub(crate) namespace: String,
+    /// A generated name is only its prefix until the first event of the object.
     pub(crate) name: String,
+    has_name: bool,
     /// Empty until the server has created the object.
     pub(crate) uid: String,
     write: Write,
@@ -123,9 +131,15 @@ pub(crate) struct Object {
     pub(crate) milestones: Vec<Option<EventTime>>,
     /// The latest event of each source, which explains a timeout.
     pub(crate) latest: Vec<Observation>,
+    /// The names of the existing children that `gone` waits for, by their source and their UID.
+    pub(crate) children: BTreeMap<(usize, String), String>,
+    /// At a timeout, what the watch of a source has seen instead of a child.
+    pub(crate) missing_children: BTreeMap<usize, String>,
+    is_deleted: bool,
+    /// The latest deletion of the object itself, or of one of `children`.
+    last_deletion: Option<EventTime>,
     generation: u64,
-    /// The UIDs of the object or its children for which `updated` holds now.
-    updated_uids: Vec<String>,
+    current: Current,
 }
 
 impl Object {
@@ -140,6 +154,7 @@ impl Object {
             index,
             namespace,
             name,
+            has_name: !class.has_generated_names,
             uid: String::new(),
             write: Write::Create,
             state: State::Queued,
@@ -150,8 +165,12 @@ impl Object {
             has_late_response: false,
             milestones: vec![None; class.milestones.len()],
             latest: Vec::new(),
+            children: BTreeMap::new(),
+            missing_children: BTreeMap::new(),
+            is_deleted: false,
+            last_deletion: None,
             generation: 0,
-            updated_uids: Vec::new(),
+            current: Current::default(),
         }
     }
 
@@ -167,6 +186,16 @@ impl Object {
     /// True if the current write has succeeded, and the controller has yet to react.
     pub(crate) fn is_waiting(&self) -> bool {
         self.state == State::Waiting
+    }
+
+    /// False until the watch has shown a generated name. No further write can be sent before.
+    pub(crate) fn has_name(&self) -> bool {
+        self.has_name
+    }
+
+    /// True if the object itself is gone. Its children may remain.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.is_deleted
     }
 
     pub(crate) fn is_measured(&self, write: Write) -> bool {
@@ -220,9 +249,11 @@ impl Object {
             Err(message) => return Some(Outcome::Rejected(message)),
         };
         self.state = State::Waiting;
-        match (self.write, class.update.as_ref().map(|update| &update.end)) {
+        let update = class.update.as_ref();
+        let is_updated = |update: &Update| self.current.satisfies(&update.goals());
+        match (self.write, update.map(|update| &update.end)) {
             (Write::Create, _) => (self.uid, self.generation) = (written.uid, written.generation),
-            (Write::Update, Some(UpdateEnd::Goal(_))) if !self.updated_uids.is_empty() => {
+            (Write::Update, Some(UpdateEnd::Goal(_))) if update.is_some_and(is_updated) => {
                 return Some(Outcome::HeldBeforeUpdate);
             }
             // Such an update would reach its goal at once, without the controller.
@@ -237,14 +268,30 @@ impl Object {
     }
 
     /// True if the event must not be passed to [`Self::on_event`] yet. An event can overtake the response to its write, and a live
-    /// event after the deadline must wait for the object's timeout.
+    /// event after the deadline must wait for the object's timeout. A child must not end the create before the name is known.
     pub(crate) fn must_defer(&self, observation: &Observation) -> bool {
         let event = &observation.event;
         let is_too_late = event.exact && self.is_overdue_at(event.received_ns);
-        self.state == State::InFlight || is_too_late
+        let is_before_name = !self.has_name && observation.source != OWN;
+        self.state == State::InFlight || is_too_late || is_before_name
+    }
+
+    /// Takes a generated name from an event of the object itself.
+    pub(crate) fn learn_name(&mut self, observation: &Observation) {
+        if !self.has_name && observation.source == OWN && !observation.event.name.is_empty() {
+            self.name.clone_from(&observation.event.name);
+            self.has_name = true;
+        }
     }
 
     pub(crate) fn on_event(&mut self, class: &Class, observation: Observation) -> Option<Outcome> {
+        // A list shows the deletion again while the object waits for its children.
+        if self.is_deleted && observation.source == OWN {
+            return None;
+        }
+        self.learn_name(&observation);
+        self.track_deletion(class, &observation);
+        self.current.update(&observation);
         let is_reconciled = class
             .update
             .as_ref()
@@ -266,26 +313,59 @@ impl Object {
     ) -> Option<Outcome> {
         let time = EventTime::from_observation(observation);
         let is_after_write = time.at_ns >= self.sent_ns;
-        let is_gone = observation.source == OWN && observation.event.deleted;
-        let is_ready = observation.satisfies(class.ready().check_id);
-        let failure = class
-            .failures
-            .iter()
-            .position(|failure| observation.satisfies(failure.check_id));
+        let is_deletion = observation.source == OWN && observation.event.deleted;
+        let is_reached = |goal: &Goal| goal.is_reached_by(observation, &self.current);
+        let is_ready = is_reached(class.ready());
+        let failure = class.failures.iter().position(is_reached);
         match (self.state, self.write) {
             (State::Waiting, Write::Create | Write::Update) if failure.is_some() => {
                 failure.map(Outcome::Failed)
             }
-            (State::Waiting, Write::Delete) if is_gone && is_after_write => {
+            (State::Waiting, Write::Delete) if is_after_write || !is_deletion => {
+                let is_gone = self.is_deleted && self.children.is_empty();
+                self.last_deletion.filter(|_| is_gone).map(Outcome::Reached)
+            }
+            // After an interrupted watch, a single event may show both the readiness and its consequence.
+            (State::Waiting, Write::Create) if is_ready && class.has_ttl => {
                 Some(Outcome::Reached(time))
             }
-            _ if is_gone => Some(Outcome::Vanished),
+            _ if is_deletion => self.premature_deletion(class),
             (State::Waiting, Write::Create) if is_ready => Some(Outcome::Reached(time)),
             (State::Waiting, Write::Update) if is_reconciled && is_after_write => {
                 Some(Outcome::Reached(time))
             }
             (State::Waiting, Write::Update) if is_reconciled => Some(Outcome::HeldBeforeUpdate),
             _ => None,
+        }
+    }
+
+    /// Returns the outcome of the current write if something else has deleted the object.
+    pub(crate) fn premature_deletion(&self, class: &Class) -> Option<Outcome> {
+        self.is_deleted.then_some(match self.write {
+            Write::Delete if class.has_ttl => Outcome::Expired,
+            _ => Outcome::Vanished,
+        })
+    }
+
+    /// Records the deletion of the object, and which children of `gone` exist.
+    fn track_deletion(&mut self, class: &Class, observation: &Observation) {
+        let (source, event) = (observation.source, &observation.event);
+        let mut has_ended = source == OWN && event.deleted;
+        self.is_deleted |= has_ended;
+        if class.gone.contains(&source) {
+            let child = (source, event.uid.clone());
+            if event.deleted {
+                has_ended = self.children.remove(&child).is_some();
+            } else {
+                self.children.insert(child, event.name.clone());
+            }
+        }
+        if has_ended
+            && self
+                .last_deletion
+                .is_none_or(|last| last.at_ns <= event.received_ns)
+        {
+            self.last_deletion = Some(EventTime::from_observation(observation));
         }
     }
 
@@ -302,7 +382,7 @@ impl Object {
             return;
         }
         for (reached, milestone) in self.milestones.iter_mut().zip(&class.milestones) {
-            if observation.satisfies(milestone.watched.check_id) {
+            if milestone.goal.is_reached_by(observation, &self.current) {
                 reached.get_or_insert(EventTime::from_observation(observation));
             }
         }
@@ -312,43 +392,23 @@ impl Object {
         }
     }
 
-    /// Records the generation or the `updated` state that the event shows. Returns true if it shows a reconciled update.
+    /// Records the generation that the event shows. Returns true if it shows a reconciled update.
     fn track_update(&mut self, class: &Class, update: &Update, observation: &Observation) -> bool {
-        let is_ready = update
-            .ready
-            .is_none_or(|check_id| observation.satisfies(check_id));
         match &update.end {
-            UpdateEnd::Goal(updated) => {
-                let holds = is_ready
-                    && observation.satisfies(updated.check_id)
-                    && !observation.event.deleted;
-                if observation.source == updated.check_id.source {
-                    self.updated_uids
-                        .retain(|uid| *uid != observation.event.uid);
-                    self.updated_uids
-                        .extend(holds.then(|| observation.event.uid.clone()));
-                }
-                holds
+            UpdateEnd::Goal(_) => {
+                !observation.event.deleted
+                    && self.current.is_completed_by(&update.goals(), observation)
             }
             UpdateEnd::Generation { .. } if observation.source != OWN => false,
             UpdateEnd::Generation { label, fields } => {
-                // Some controllers, such as Argo Rollouts, write the generation as a decimal string.
-                let number = |path: &str| {
-                    class
-                        .sources
-                        .field(observation, path)?
-                        .trim_matches('"')
-                        .parse::<u64>()
-                        .ok()
-                };
-                self.generation = number(GENERATION).unwrap_or(self.generation);
-                for field in fields.iter().filter(|field| number(&field.path).is_some()) {
-                    field.is_written.set(true);
-                }
-                let mut written = fields.iter().filter(|field| field.is_written.get());
-                is_ready
+                let sources = &class.sources;
+                self.generation =
+                    generation::of_object(sources, observation).unwrap_or(self.generation);
+                let has_caught_up =
+                    generation::track(fields, update.ready.is_some(), sources, observation);
+                has_caught_up
                     && observation.satisfies(*label)
-                    && written.all(|field| observation.satisfies(field.has_caught_up))
+                    && self.current.satisfies(&update.goals())
             }
         }
     }
@@ -357,7 +417,7 @@ impl Object {
     pub(crate) fn next_write(&self, class: &Class, outcome: &Outcome) -> Option<Write> {
         match (self.write, outcome) {
             (Write::Delete, _) | (_, Outcome::Vanished) => None,
-            _ if self.uid.is_empty() => None,
+            _ if self.uid.is_empty() || !self.has_name => None,
             (Write::Create, Outcome::Reached(_)) if class.update.is_some() => Some(Write::Update),
             _ => Some(Write::Delete),
         }

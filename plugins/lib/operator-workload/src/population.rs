@@ -5,11 +5,14 @@
 //! its goal is the state that the controller should then bring about: ready, reconciled or gone.
 //! An object rests between two writes. Its deadline is the end of that rest, or else the timeout of its current write.
 
+mod children;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::{cluster::ActionEvent, prelude::*};
 use workload::manifest;
 
+use self::children::Children;
 use crate::{
     OperatorWorkload,
     class::{Class, UPDATED_LABEL},
@@ -30,6 +33,8 @@ const MAX_SILENCE_NS: u64 = 250_000_000;
 
 /// A deadline that has always passed.
 const AT_ONCE_NS: u64 = 0;
+/// An aborted step stops waiting for a controller that has finished no write for this long.
+const ABORT_STALL_TIMEOUT_NS: u64 = 10_000_000_000;
 
 /// A write, and whether it is measured.
 pub(crate) type WriterKey = (Write, bool);
@@ -56,10 +61,15 @@ pub(crate) struct Population<'a> {
     creates_in_flight: BTreeMap<u64, u64>,
     /// Events that may have overtaken the response to their write, each with its class.
     deferred: Vec<(usize, Observation)>,
+    children: Children,
     /// The objects that the server has created, including unmeasured objects.
     pub(crate) created: u64,
     /// True once a threshold has ended the step of a search.
     pub(crate) is_aborted: bool,
+    /// True for the single objects that test whether the controller is idle. They wait for their whole timeout.
+    pub(crate) is_probe: bool,
+    /// When a create or an update last reached its goal, or else when the population started.
+    last_progress_ns: u64,
 }
 
 impl<'a> Population<'a> {
@@ -102,8 +112,11 @@ impl<'a> Population<'a> {
             writers: BTreeMap::new(),
             creates_in_flight: BTreeMap::new(),
             deferred: Vec::new(),
+            children: Children::default(),
             created: 0,
             is_aborted: false,
+            is_probe: false,
+            last_progress_ns: run::now_ns(),
         })
     }
 
@@ -218,9 +231,19 @@ impl<'a> Population<'a> {
     /// Ends the objects that a measurement leaves in the cluster.
     pub(crate) fn keep_objects(&mut self) {
         for (id, object) in std::mem::take(&mut self.objects) {
-            self.results[object.class]
-                .latencies
-                .on_milestones(id, &object, true);
+            let results = &mut self.results[object.class];
+            results.latencies.on_milestones(id, &object, true);
+            results.objects.on_end(id, &object, &mut results.latencies);
+        }
+    }
+
+    /// Reports the objects that are still in progress at the end of the measurement.
+    pub(crate) fn report_remaining_objects(&mut self) {
+        for (id, object) in &self.objects {
+            let results = &mut self.results[object.class];
+            results
+                .objects
+                .on_cut_short(*id, object, &mut results.latencies);
         }
     }
 
@@ -233,6 +256,19 @@ impl<'a> Population<'a> {
                     .on_milestones(*id, object, true);
             }
         }
+    }
+
+    /// In a search, returns how many measured objects were not ready within `limit_ns`, including those that still wait.
+    pub(crate) fn count_slow_creates(&self, limit_ns: u64) -> u64 {
+        let now_ns = run::now_ns();
+        let waiting = self.objects.values().filter(|object| {
+            object.write() == Write::Create
+                && object.is_measured(Write::Create)
+                && object.is_pending()
+                && now_ns.saturating_sub(object.sent_ns) > limit_ns
+        });
+        let ready = (self.results.iter()).map(|results| results.count_ready_after(limit_ns));
+        (waiting.count() + ready.sum::<usize>()) as u64
     }
 
     fn select(&self, is_selected: impl Fn(&Object) -> bool) -> Vec<u64> {
@@ -263,17 +299,19 @@ impl<'a> Population<'a> {
             self.poll_writer(key)?;
         }
         let oldest_create_ns = self.creates_in_flight.values().min().copied();
-        for (class, observation) in observations {
-            self.on_observation(class, observation, oldest_create_ns);
-        }
+        self.on_observations(observations, oldest_create_ns);
         self.expire_deadlines(now_ns)?;
         for (class, listing) in listings {
             self.on_listing(class, listing);
+            // The list may have shown a generated name, for which the events of children have waited.
+            let deferred = std::mem::take(&mut self.deferred);
+            self.on_observations(deferred, oldest_create_ns);
         }
         let timed_out = self
             .overdue_objects()
             .filter(|(_, deadline_ns, object)| self.watches[object.class].is_synced(*deadline_ns));
         for id in Vec::from_iter(timed_out.map(|(id, ..)| id)) {
+            self.explain_missing_children(id);
             self.finish_write(id, &Outcome::TimedOut);
         }
         if self.is_aborted {
@@ -335,18 +373,34 @@ impl<'a> Population<'a> {
             .map(|(.., object)| (object.uid.clone(), Vec::new()))
             .collect();
         for observation in listing.observations {
-            if let Some(observations) = states.get_mut(observation.owner_uid()) {
+            if let Some(observations) = states.get_mut(&observation.owner_uid) {
                 observations.push(observation);
             }
         }
         for (uid, mut observations) in states {
-            if listing.source == OWN && observations.is_empty() {
-                observations.push(Observation::deletion(&uid, run::now_ns()));
+            let mut missing = self.watched_uids(&uid, listing.source);
+            for listed in &observations {
+                missing.remove(&listed.event.uid);
             }
+            let deletion = |missing: &String| {
+                Observation::deletion(listing.source, missing, &uid, run::now_ns())
+            };
+            observations.extend(missing.iter().map(deletion));
             for observation in observations {
                 self.on_observation(class, observation, None);
             }
         }
+    }
+
+    /// Returns the UIDs in a source whose deletion matters to the measured object with this UID.
+    fn watched_uids(&self, uid: &str, source: usize) -> BTreeSet<String> {
+        if source == OWN {
+            return BTreeSet::from([uid.to_owned()]);
+        }
+        let object = self.ids_by_uid.get(uid).and_then(|id| self.objects.get(id));
+        let children = object.into_iter().flat_map(|object| object.children.keys());
+        let of_source = children.filter(|(other, _)| *other == source);
+        of_source.map(|(_, uid)| uid.clone()).collect()
     }
 
     fn poll_writer(&mut self, key: WriterKey) -> Result<(), Failure> {
@@ -399,6 +453,23 @@ impl<'a> Population<'a> {
         }
     }
 
+    fn on_observations(
+        &mut self,
+        observations: Vec<(usize, Observation)>,
+        oldest_create_ns: Option<u64>,
+    ) {
+        // The names come first, so that the events of a child keep their order.
+        for (_, observation) in &observations {
+            let id = self.ids_by_uid.get(&observation.owner_uid);
+            if let Some(object) = id.and_then(|id| self.objects.get_mut(id)) {
+                object.learn_name(observation);
+            }
+        }
+        for (class, observation) in observations {
+            self.on_observation(class, observation, oldest_create_ns);
+        }
+    }
+
     /// `oldest_create_ns` is the send time of the oldest create whose UID is still unknown.
     fn on_observation(
         &mut self,
@@ -406,7 +477,16 @@ impl<'a> Population<'a> {
         observation: Observation,
         oldest_create_ns: Option<u64>,
     ) {
-        let id = self.ids_by_uid.get(observation.owner_uid()).copied();
+        let id = self.ids_by_uid.get(&observation.owner_uid).copied();
+        let is_of_class = |object: &Object| object.class == class;
+        if id
+            .and_then(|id| self.objects.get(&id))
+            .is_some_and(is_of_class)
+        {
+            self.children.found.insert((class, observation.source));
+        }
+        self.children
+            .on_event(class, &self.workload.classes[class], &observation);
         match id.and_then(|id| Some((id, self.objects.get_mut(&id)?))) {
             // Classes may watch the same children.
             Some((_, object)) if object.class != class => {}
@@ -420,7 +500,6 @@ impl<'a> Population<'a> {
                     .latencies
                     .on_milestones(id, object, false),
             },
-            None if observation.owner_uid().is_empty() => {}
             None if oldest_create_ns
                 .is_some_and(|sent_ns| sent_ns <= observation.event.received_ns) =>
             {
@@ -436,6 +515,9 @@ impl<'a> Population<'a> {
         let Some(object) = self.objects.get_mut(&id) else {
             return;
         };
+        if object.write() != Write::Delete && matches!(outcome, Outcome::Reached(_)) {
+            self.last_progress_ns = run::now_ns();
+        }
         let class = &self.workload.classes[object.class];
         // The user wants to inspect the objects that failed or did not finish, but a search needs an idle controller for its next step.
         let is_kept =
@@ -443,12 +525,19 @@ impl<'a> Population<'a> {
         let next = object.next_write(class, outcome).filter(|_| !is_kept);
         self.results[object.class].on_outcome(id, object, outcome, next);
         let Some(next) = next else {
+            // An object whose delete has timed out has had its time.
+            if self.part.is_some() && !class.gone.is_empty() && *outcome != Outcome::TimedOut {
+                self.children.on_end(object);
+            }
             self.ids_by_uid.remove(&object.uid);
             self.set_deadline(id, None);
             self.objects.remove(&id);
             return;
         };
         object.rest_before(next);
+        if let Some(outcome) = object.premature_deletion(class) {
+            return self.finish_write(id, &outcome);
+        }
         // An object that has failed or timed out goes at once, so that it releases its quota.
         let deadline_ns = class.lifetime_ns.map(|lifetime_ns| match (next, outcome) {
             (Write::Delete, Outcome::Reached(end)) if !self.is_aborted => {
@@ -471,10 +560,15 @@ impl<'a> Population<'a> {
             .extend(deadline_ns.map(|deadline_ns| (deadline_ns, id)));
     }
 
-    /// Only the deletes continue after an abort, because the next step needs an idle controller.
+    /// Skips the remaining updates and lifetimes after an abort. The writes that were sent wait as long as the controller makes
+    /// progress: their end shows its throughput, and the next step needs an idle controller.
     fn abandon(&mut self) {
-        let is_abandoned = |object: &Object| {
-            object.write() != Write::Delete && (object.is_waiting() || object.is_resting())
+        let is_stalled = !self.is_probe
+            && run::now_ns().saturating_sub(self.last_progress_ns) > ABORT_STALL_TIMEOUT_NS;
+        let is_abandoned = |object: &Object| match object.write() {
+            Write::Delete => false,
+            Write::Update if object.is_resting() => true,
+            Write::Create | Write::Update => is_stalled && object.is_waiting() && object.has_name(),
         };
         for id in self.select(is_abandoned) {
             self.finish_write(id, &Outcome::Abandoned);

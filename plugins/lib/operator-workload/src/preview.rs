@@ -101,20 +101,19 @@ impl OperatorWorkload {
     fn describe_steps(&self, class: &Class, creates: &str) -> Vec<String> {
         let mut steps = vec![format!(
             "creates {creates}, and waits until {}",
-            class.ready().goal
+            class.ready()
         )];
         let milestones = &class.milestones[..class.milestones.len() - 1];
-        steps.extend(milestones.iter().map(|milestone| {
-            format!(
-                "reaches `{}` when {}",
-                milestone.name, milestone.watched.goal
-            )
-        }));
+        steps.extend(
+            milestones
+                .iter()
+                .map(|milestone| format!("reaches `{}` when {}", milestone.name, milestone.goal)),
+        );
         steps.extend(
             class
                 .failures
                 .iter()
-                .map(|failure| format!("has failed when {}", failure.goal)),
+                .map(|failure| format!("has failed when {failure}")),
         );
         steps.extend(
             self.idle
@@ -122,15 +121,26 @@ impl OperatorWorkload {
                 .map(|idle| format!("changes nothing for {}", kperf_text::time(idle.duration_ns))),
         );
         steps.extend(class.update.iter().map(|update| match &update.end {
-            UpdateEnd::Goal(updated) => format!("updates each object, and waits until {}", updated.goal),
+            UpdateEnd::Goal(updated) => format!("updates each object, and waits until {updated}"),
+            UpdateEnd::Generation { .. } if update.ready.is_none() => "updates each object, and waits for its observedGeneration".to_owned(),
             UpdateEnd::Generation { .. } => "updates each object, and waits for its observedGeneration and until it is ready".to_owned(),
         }));
         let delay = class
             .lifetime_ns
             .map_or_else(String::new, |ns| format!(" {} later", kperf_text::time(ns)));
+        let children = class
+            .gone
+            .iter()
+            .filter_map(|source| class.sources.child(*source));
+        let children =
+            Vec::from_iter(children.map(|child| format!(" and each {} that it owns", child.kind)));
         steps.push(format!(
-            "deletes each object{delay}, and waits until it is gone"
+            "deletes each object{delay}, and waits until it{} is gone",
+            children.concat()
         ));
+        if class.has_ttl {
+            steps.push("has succeeded if its TTL deletes it first".to_owned());
+        }
         steps
     }
 }

@@ -60,6 +60,7 @@ impl Outcome {
             Self::Rejected(_) | Self::Failed(_) | Self::Vanished => Some(metric::OBJECTS_FAILED),
             Self::TimedOut | Self::Abandoned => Some(metric::OBJECTS_UNFINISHED),
             Self::Reached(_)
+            | Self::Expired
             | Self::NoGeneration
             | Self::SameGeneration
             | Self::HeldBeforeUpdate => None,
@@ -70,7 +71,7 @@ impl Outcome {
 impl Problems {
     pub(crate) fn add(&mut self, class: &Class, object: &Object, outcome: &Outcome) {
         let (cause, state) = match outcome {
-            Outcome::Reached(_) | Outcome::Abandoned => return,
+            Outcome::Reached(_) | Outcome::Expired | Outcome::Abandoned => return,
             Outcome::Rejected(message) => (Cause::Rejected, message.clone()),
             Outcome::Failed(index) => (
                 Cause::Failed,
@@ -113,7 +114,7 @@ impl Problems {
 }
 
 impl Context<'_> {
-    fn has_limit(&self, counter: &str) -> bool {
+    pub(crate) fn has_limit(&self, counter: &str) -> bool {
         self.thresholds.iter().any(|threshold| {
             thresholds::is_on(threshold, counter)
                 && thresholds::is_upper_bound(threshold)
@@ -137,9 +138,11 @@ fn message(context: &Context<'_>, write: Write, cause: Cause, tally: &Tally) -> 
             } else {
                 format!("they were {goal}")
             };
-            format!(
-                "{share} objects disappeared before {event}; check whether something else deletes them or removes their labels"
-            )
+            let advice = match (class.has_ttl, write) {
+                (true, Write::Update) => "raise their TTL, or remove `update`",
+                _ => "check whether something else deletes them or removes their labels",
+            };
+            format!("{share} objects disappeared before {event}; {advice}")
         }
         (Cause::TimedOut(next), _) => {
             let start = if class.mode().has_timeout_per_object() {
@@ -161,8 +164,7 @@ fn message(context: &Context<'_>, write: Write, cause: Cause, tally: &Tally) -> 
             Vec::from_iter(fields.iter().map(|field| &*field.path)).join(" or ")
         ),
         (Cause::HeldBeforeUpdate, Some(UpdateEnd::Goal(updated))) => format!(
-            "`updated` held before the update for {share} objects ({}); choose a value that the update changes",
-            updated.goal
+            "`updated` held before the update for {share} objects ({updated}); choose a value that the update changes"
         ),
         (Cause::SameGeneration | Cause::NoGeneration | Cause::HeldBeforeUpdate, _) => format!(
             "the update did not change metadata.generation of {share} objects, so the controller had nothing to reconcile; change a field of the spec in `update`"

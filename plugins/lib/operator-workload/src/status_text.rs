@@ -1,18 +1,22 @@
 //! Describes the state of an object that has failed or timed out, in the words of its status.
 
 use kperf_sdk::benchmark::prelude::*;
+use object_state::{CONDITIONS, Expected, Subject};
 
 use crate::{
-    class::{Class, GENERATION, UpdateEnd, WatchedGoal},
-    goal::Test,
+    class::{Class, UpdateEnd},
+    generation::{GENERATION, GenerationField},
+    goal::{Goal, WatchedTest},
     object::{Object, Write},
-    watch::{CONDITIONS, FINALIZERS, OWN, Observation, STATUS_DETAILS},
+    watch::{FINALIZERS, OWN, Observation, STATUS_DETAILS},
 };
 
 const MAX_BYTES: usize = 400;
 /// Shorter lists of conditions are stored without being parsed.
 const MAX_UNPARSED_BYTES: usize = 1024;
 const MAX_CONDITIONS: usize = 32;
+/// The number of a goal's tests that a message explains.
+const MAX_EXPLAINED_TESTS: usize = 3;
 
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
@@ -22,6 +26,8 @@ struct Condition {
     status: String,
     reason: String,
     message: String,
+    #[serde(rename = "observedGeneration")]
+    observed_generation: Value,
 }
 
 impl Condition {
@@ -73,37 +79,22 @@ pub(crate) fn unfinished(class: &Class, object: &Object) -> String {
             write.verb()
         ),
         (Write::Update, Some(update)) => {
-            let mut text = match &update.end {
+            let is_unmet = |goal: &&Goal| !goal.state.holds(&|test| is_met(object, test));
+            let unready = update.ready.as_ref().filter(is_unmet);
+            let text = match &update.end {
                 UpdateEnd::Goal(updated) => state(class, object, updated),
-                UpdateEnd::Generation { fields, .. } => {
-                    let names = ["observedGeneration", "the condition's observedGeneration"];
-                    let paths = fields
-                        .iter()
-                        .map(|field| field.path.as_str())
-                        .zip(names)
-                        .chain([(GENERATION, "generation")]);
-                    let values =
-                        paths.filter_map(|(path, name)| Some(format!("{name} {}", own(path)?)));
-                    format!("{name} has {}", Vec::from_iter(values).join(", "))
-                }
+                UpdateEnd::Generation { fields, .. } => generations(class, object, fields),
             };
-            let is_unready = |check_id| {
-                latest(object, class.ready().check_id.source)
-                    .is_some_and(|latest| !latest.satisfies(check_id))
-            };
-            if update.ready.is_some_and(is_unready) {
-                text = format!("{text}; {}", state(class, object, class.ready()));
-                if let Test::Field {
-                    value: Some(value), ..
-                } = &class.ready().goal.test
-                {
-                    text.push_str(&format!(
-                        " (`ready` still expects {value}; set `updated` for another value)"
-                    ));
-                }
+            match unready {
+                Some(ready) => format!(
+                    "{text}; {}{}",
+                    state(class, object, ready),
+                    update_hint(ready)
+                ),
+                None => text,
             }
-            text
         }
+        (Write::Delete, _) if object.is_deleted() => remaining_children(class, object),
         (Write::Delete, _) => match own(FINALIZERS) {
             Some(finalizers) => format!(
                 "{name} has the finalizers {}",
@@ -114,9 +105,51 @@ pub(crate) fn unfinished(class: &Class, object: &Object) -> String {
         _ => state(
             class,
             object,
-            &class.milestones[object.next_milestone()].watched,
+            &class.milestones[object.next_milestone()].goal,
         ),
     }
+}
+
+fn remaining_children(class: &Class, object: &Object) -> String {
+    let kinds = class.gone.iter().filter_map(|source| {
+        let mut children = (object.children.iter()).filter(|((other, _), _)| other == source);
+        let (_, first) = children.next()?;
+        let kind = &class.sources.child(*source)?.kind;
+        Some(match children.count() {
+            0 => format!("its {kind} {first} remains"),
+            others => format!("{} {kind} objects remain, such as {first}", others + 1),
+        })
+    });
+    let kinds = Vec::from_iter(kinds).join(", and ");
+    format!("{} is gone, but {kinds}", object.name)
+}
+
+fn generations(class: &Class, object: &Object, fields: &[GenerationField]) -> String {
+    let own = latest(object, OWN);
+    let observed = fields.iter().filter_map(|field| {
+        let json = field.json(&class.sources, own?)?;
+        Some(field.describe(&json))
+    });
+    let generation = own.and_then(|own| class.sources.field(own, GENERATION));
+    let values = observed.chain(generation.map(|json| format!("generation {json}")));
+    format!("{} has {}", object.name, Vec::from_iter(values).join(", "))
+}
+
+/// An update may change the one field that `ready` reads, or end readiness.
+fn update_hint(ready: &Goal) -> String {
+    const SUSPENSION: &str = "`readyAfterUpdate: false` if the update ends readiness";
+    if let [only] = ready.state.tests()[..]
+        && let Expected::Value { value, .. } = &only.test.expected
+    {
+        return format!(
+            " (`ready` still expects {value}; set `updated` for another value, or {SUSPENSION})"
+        );
+    }
+    format!(" (set `updated` if the update changes a value that `ready` expects, or {SUSPENSION})")
+}
+
+fn is_met(object: &Object, test: &WatchedTest) -> bool {
+    latest(object, test.check_id.source).is_some_and(|latest| latest.satisfies(test.check_id))
 }
 
 fn latest(object: &Object, source: usize) -> Option<&Observation> {
@@ -126,14 +159,38 @@ fn latest(object: &Object, source: usize) -> Option<&Observation> {
         .find(|observation| observation.source == source)
 }
 
-/// Quotes the field or the condition of a goal, and the other parts of the status that give a reason.
-pub(crate) fn state(
+/// Explains why a goal holds or does not. For a goal with several tests, it names each test that decides.
+pub(crate) fn state(class: &Class, object: &Object, goal: &Goal) -> String {
+    if let [only] = goal.state.tests()[..] {
+        return quote(class, object, only, Some(&[only]));
+    }
+    let mut tests = goal.state.deciding_tests(&|test| is_met(object, test));
+    tests.truncate(MAX_EXPLAINED_TESTS);
+    let parts = tests.iter().enumerate().map(|(index, test)| {
+        let result = match is_met(object, test) {
+            true => "holds",
+            false => "does not hold",
+        };
+        let explained = (index + 1 == tests.len()).then_some(&tests[..]);
+        format!(
+            "`{}` {result}: {}",
+            test.key,
+            quote(class, object, test, explained)
+        )
+    });
+    Vec::from_iter(parts).join("; ")
+}
+
+/// Quotes the field or the condition of a test. For the last test of a message, `explained` has all its tests, and the text
+/// ends with the other parts of the status that give a reason, or else with a hint.
+fn quote(
     class: &Class,
     object: &Object,
-    WatchedGoal { goal, check_id }: &WatchedGoal,
+    watched: &WatchedTest,
+    explained: Option<&[&WatchedTest]>,
 ) -> String {
     let name = &object.name;
-    let (subject, observation) = match (&goal.child, latest(object, check_id.source)) {
+    let (subject, observation) = match (&watched.child, latest(object, watched.check_id.source)) {
         (None, Some(observation)) => (name.clone(), observation),
         (Some(child), Some(observation)) => (format!("the {} of {name}", child.kind), observation),
         (None, None) => {
@@ -142,25 +199,33 @@ pub(crate) fn state(
             );
         }
         (Some(child), None) => {
-            let own = latest(object, OWN).map_or_else(Vec::new, |own| reasons(class, own, ""));
-            let hint = match own.is_empty() {
+            let own = latest(object, OWN).map_or_else(Vec::new, |own| reasons(class, own, &[]));
+            let mut hint = match own.is_empty() {
                 true => "check `child`, and that the controller is running".to_owned(),
                 false => format!(
                     "it has {}",
                     kperf_text::one_line(&own.join(", "), MAX_BYTES)
                 ),
             };
-            return format!("no {} has an owner reference to {name}; {hint}", child.kind);
+            if let Some(seen) = object.missing_children.get(&watched.check_id.source) {
+                hint = format!("{seen}; {hint}");
+            }
+            return format!(
+                "no {} has an owner reference to {name}, directly or through other owners; {hint}",
+                child.kind
+            );
         }
     };
     let conditions = conditions(class, observation);
-    let (wanted, value, own_condition) = match &goal.test {
-        Test::Condition { name, .. } => {
-            let condition = conditions.iter().find(|condition| condition.name == *name);
+    let (wanted, value, own_condition) = match &watched.test.subject {
+        Subject::Condition(name) => {
+            let condition = conditions
+                .iter()
+                .find(|condition| condition.name.eq_ignore_ascii_case(name));
             let value = condition.map(|condition| format!("condition {}", condition.describe()));
             (format!("condition {name}"), value, name.as_str())
         }
-        Test::Field { path, .. } => {
+        Subject::Field(path) => {
             let value = class
                 .sources
                 .field(observation, path)
@@ -168,8 +233,11 @@ pub(crate) fn state(
             (path.clone(), value, "")
         }
     };
-    let reasons = reasons(class, observation, own_condition);
+    let reasons = reasons(class, observation, explained.unwrap_or_default());
+    let with_cause = explained.is_some();
     let text = match value {
+        Some(value) if !with_cause => value,
+        None if !with_cause || watched.test.expected == Expected::Absent => format!("no {wanted}"),
         Some(value) => [vec![value], reasons].concat().join(", "),
         None if !reasons.is_empty() => format!("no {wanted}, but {}", reasons.join(", ")),
         None if !own_condition.is_empty() && !conditions.is_empty() => {
@@ -177,7 +245,7 @@ pub(crate) fn state(
                 Vec::from_iter(conditions.iter().map(|condition| &*condition.name)).join(", ");
             format!(
                 "no {wanted}; its conditions are {names}; check `{}.condition`",
-                goal.key
+                watched.key
             )
         }
         None => format!(
@@ -193,8 +261,18 @@ fn conditions(class: &Class, observation: &Observation) -> Vec<Condition> {
         .unwrap_or_default()
 }
 
-/// Returns the reason and the message of the status, and the conditions other than `except` that do not hold for a reason.
-fn reasons(class: &Class, observation: &Observation, except: &str) -> Vec<String> {
+/// Returns the reason and the message of the status, and the conditions that do not hold for a reason, except those of
+/// the `explained` tests.
+fn reasons(class: &Class, observation: &Observation, explained: &[&WatchedTest]) -> Vec<String> {
+    let is_explained = |condition: &Condition| {
+        let subject = Subject::Condition(condition.name.clone());
+        explained.iter().any(|watched| {
+            // A field quotes only the status of a condition.
+            matches!(watched.test.subject, Subject::Condition(_))
+                && watched.check_id.source == observation.source
+                && watched.test.subject.is_same(&subject)
+        })
+    };
     let details = STATUS_DETAILS.into_iter().filter_map(|path| {
         Some(format!(
             "{} {}",
@@ -205,7 +283,7 @@ fn reasons(class: &Class, observation: &Observation, except: &str) -> Vec<String
     let conditions = conditions(class, observation)
         .into_iter()
         .filter(|condition| {
-            condition.name != except && condition.status != "True" && !condition.reason.is_empty()
+            !is_explained(condition) && condition.status != "True" && !condition.reason.is_empty()
         });
     details
         .chain(conditions.map(|condition| format!("condition {}", condition.describe())))

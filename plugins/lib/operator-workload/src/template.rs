@@ -12,6 +12,10 @@ use crate::names::code;
 /// The maximum size of a rendered object. The host has the same limit for the objects of `setup`.
 /// kube-apiserver accepts 3 MiB by default.
 const MAX_OBJECT_MIB: u64 = 16;
+/// How the fields of a spec begin that make the object itself expire. Other TTLs are those of caches, tokens or DNS records.
+const TTL_FIELD_PREFIXES: [&str; 3] = ["ttlSecondsAfter", "ttlAfter", "ttlStrategy"];
+/// The labels and annotations that make an object expire. Others that end in `/ttl`, such as that of external-dns, do not.
+const TTL_METADATA_KEYS: [&str; 3] = ["ttl", "janitor/ttl", "cleanup.kyverno.io/ttl"];
 
 /// The values that all templates of a class share.
 pub(crate) struct Renderer<'a> {
@@ -80,10 +84,7 @@ impl Template {
         };
         let first = template.render(0)?;
         manifest::check(&first).map_err(|reason| template.invalid(reason))?;
-        if !first["metadata"]["name"].is_string() {
-            return Err(template.invalid("needs a `metadata.name` that contains `$index`"));
-        }
-        if identity(&first) == identity(&template.render(1)?) {
+        if !has_generated_name(&first) && identity(&first) == identity(&template.render(1)?) {
             return Err(template.invalid(
                 "all objects would have the same name; put `$index` into `metadata.name`",
             ));
@@ -137,7 +138,32 @@ impl Template {
     }
 }
 
-/// Returns the namespace and the name of a manifest.
+/// True if a label, an annotation, or a field in the first two levels of the spec makes the object expire.
+pub(crate) fn has_ttl(manifest: &Value) -> bool {
+    let (metadata, spec) = (&manifest["metadata"], &manifest["spec"]);
+    let is_marked = TTL_METADATA_KEYS
+        .into_iter()
+        .any(|key| !metadata["labels"][key].is_null() || !metadata["annotations"][key].is_null());
+    let is_ttl_field = |key: &str| {
+        TTL_FIELD_PREFIXES
+            .iter()
+            .any(|prefix| key.starts_with(prefix))
+    };
+    let sections = spec.as_object().into_iter().flat_map(Map::values);
+    let mut fields = sections
+        .chain([spec])
+        .filter_map(Value::as_object)
+        .flatten();
+    is_marked || fields.any(|(key, value)| is_ttl_field(key) && !value.is_null())
+}
+
+/// True if the server chooses the object's name.
+pub(crate) fn has_generated_name(manifest: &Value) -> bool {
+    let metadata = &manifest["metadata"];
+    metadata["name"].as_str().is_none_or(str::is_empty) && metadata["generateName"].is_string()
+}
+
+/// Returns the namespace and the name of a manifest. For a generated name, it returns the prefix.
 pub(crate) fn identity(manifest: &Value) -> (String, String) {
     let text = |key: &str| {
         manifest["metadata"][key]
@@ -145,7 +171,11 @@ pub(crate) fn identity(manifest: &Value) -> (String, String) {
             .unwrap_or_default()
             .to_owned()
     };
-    (text("namespace"), text("name"))
+    let name = match has_generated_name(manifest) {
+        true => "generateName",
+        false => "name",
+    };
+    (text("namespace"), text(name))
 }
 
 /// Returns whether the kind is namespaced. An unknown kind is an error at `key`.
@@ -169,5 +199,31 @@ pub(crate) fn discover_namespaced(
                 failure.message
             ),
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recognises_only_the_ttl_of_the_object_itself() {
+        for manifest in [
+            json!({"spec": {"ttlSecondsAfterFinished": 0}}),
+            json!({"spec": {"runPolicy": {"ttlSecondsAfterFinished": 60}}}),
+            json!({"spec": {"ttlStrategy": {"secondsAfterCompletion": 5}}}),
+            json!({"metadata": {"labels": {"cleanup.kyverno.io/ttl": "2m"}}}),
+            json!({"metadata": {"annotations": {"ttl": "yes"}}}),
+        ] {
+            assert!(has_ttl(&manifest), "{manifest}");
+        }
+        for manifest in [
+            json!({"spec": {"ttl": 300}}),
+            json!({"spec": {"cacheTTL": "5m", "token": {"ttlSeconds": 60}}}),
+            json!({"spec": {"ttlSecondsAfterFinished": null}}),
+            json!({"metadata": {"annotations": {"external-dns.alpha.kubernetes.io/ttl": "60"}}}),
+        ] {
+            assert!(!has_ttl(&manifest), "{manifest}");
+        }
     }
 }

@@ -79,7 +79,7 @@ impl ObjectTimeline {
                 .filter_map(|results| results.writes.get(&write));
             counts.fold(WriteTotals::default(), |sum, counts| WriteTotals {
                 sent: sum.sent + counts.sent as f64,
-                reached: sum.reached + counts.reached as f64,
+                reached: sum.reached + (counts.reached + counts.expired) as f64,
             })
         };
         if results

@@ -151,6 +151,24 @@ pub fn unused_variables_warning<'v>(
     Some(message)
 }
 
+/// Rejects a `restartAt` that the run would not reach. `seconds` is the planned length of the measurement, if it is known.
+pub fn check_restart(seconds: Option<f64>) -> Result<(), Failure> {
+    let Some(restart) = run::planned_restart() else {
+        return Ok(());
+    };
+    let due = restart.due_ns as f64 / 1e9;
+    let message = match seconds {
+        Some(seconds) if due < seconds => return Ok(()),
+        Some(seconds) => format!(
+            "`restartAt` is {}, but the measurement ends after {}; lower it, or lengthen the run",
+            kperf_text::seconds(due),
+            kperf_text::seconds(seconds)
+        ),
+        None => "`restartAt` needs a run of a known length; set `duration` or `rate`".to_owned(),
+    };
+    Err(Failure::invalid_config("setup", message))
+}
+
 /// Converts nanoseconds to milliseconds, rounding up.
 pub fn ms(ns: u64) -> u64 {
     ns.div_ceil(1_000_000)

@@ -391,6 +391,12 @@ impl Group {
     /// Reports every object with its timestamps, and stops the watch.
     pub fn finish(&self) {
         self.tracker.report_objects();
+        let goal = self
+            .readiness
+            .follow_up
+            .as_ref()
+            .unwrap_or(&self.readiness.running);
+        self.tracker.report_results(&self.labels, goal);
         self.report_watch();
         self.tracker.stop();
     }

@@ -202,6 +202,13 @@ impl TrackerSet {
         self.trackers.iter().for_each(Tracker::report_objects);
     }
 
+    /// Passes the objects to `--raw-data`. An object has succeeded at the milestone `goal`.
+    pub(crate) fn report_results(&self, labels: &[Label], goal: &str) {
+        for tracker in &self.trackers {
+            tracker.report_results(labels, goal);
+        }
+    }
+
     /// Stops the watches. The tracked objects remain readable.
     pub(crate) fn stop(&self) {
         self.trackers.iter().for_each(Tracker::stop);

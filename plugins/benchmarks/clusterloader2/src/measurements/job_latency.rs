@@ -104,6 +104,7 @@ async fn gather(
     let records = Vec::from_iter(jobs.objects());
     let labels = execution.distribution_labels("JobLifecycleLatency", identifier);
     let labels = [&labels[..], &[definition.report_label()]].concat();
+    jobs.report_results(&labels, "complete");
     let arrivals_ns = Vec::from_iter(records.iter().map(ObjectRecord::arrival_ns));
     for (name, from, to) in TRANSITIONS {
         let samples = records

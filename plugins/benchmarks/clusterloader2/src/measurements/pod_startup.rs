@@ -210,6 +210,8 @@ impl Execution<'_> {
         evaluate_thresholds: bool,
     ) {
         state.pods.stop();
+        let labels = self.distribution_labels("PodStartupLatency", identifier);
+        state.pods.report_results(&labels, "run");
         if self.shared.config.report_pods {
             state.pods.report_objects();
         }

@@ -94,6 +94,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), StepErr
         .collect();
     let (claims, end_ns) = (Vec::from_iter(state.claims.objects()), run::now_ns());
     let labels = execution.distribution_labels("ResourceClaimAllocationLatency", identifier);
+    state.claims.report_results(&labels, "allocate");
     let allocations = claims
         .iter()
         .map(|claim| sample(claim, CREATE, ALLOCATE, end_ns));

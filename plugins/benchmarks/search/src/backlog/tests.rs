@@ -137,3 +137,27 @@ fn busy_clients_are_a_backlog_only_if_latency_rose() {
         );
     }
 }
+
+#[test]
+fn final_rate_excludes_a_burst() {
+    // Each step sends 100 requests per second for 10 s.
+    for (case, [halfway, unanswered, dropped], drain, success_ratio, [final_rate, burst]) in [
+        ("keeps up", [0.0, 0.0, 0.0], 0.0, 1.0, [100.0, 0.0]),
+        ("plain queue", [100.0, 200.0, 0.0], 2.5, 1.0, [80.0, 0.0]),
+        ("small burst", [60.0, 160.0, 0.0], 2.0, 1.0, [80.0, 40.0]),
+        ("large burst", [0.0, 40.0, 0.0], 0.49, 1.0, [80.0, 160.0]),
+        ("no clients", [200.0, 200.0, 600.0], 9.99, 1.0, [20.0, 0.0]),
+        ("rejections", [0.0, 0.0, 0.0], 0.0, 0.8, [80.0, 0.0]),
+    ] {
+        let completion = 10.0 + drain;
+        let values = [
+            unanswered, dropped, halfway, 10.0, completion, 0.0, 0.0, 0.0,
+        ]
+        .map(Some);
+        let values = StepValues::from_evaluated(&values);
+        let backlog = Backlog::new(&values, 100.0, 10.0);
+        let throughput = values.throughput(backlog, false, success_ratio).unwrap();
+        assert_eq!(throughput.final_rate.round(), final_rate, "{case}");
+        assert_eq!(throughput.excess_over(final_rate).round(), burst, "{case}");
+    }
+}

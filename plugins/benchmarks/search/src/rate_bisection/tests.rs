@@ -81,7 +81,7 @@ fn rates_with_missing_objects(transient_step: Option<usize>) -> Vec<f64> {
     let mut rates = Vec::new();
     while let Some(rate) = search.next() {
         let outcome = match rate > 40.0 || transient_step == Some(rates.len()) {
-            true => StepOutcome::Incomplete,
+            true => StepOutcome::FailedSlowly,
             false => StepOutcome::Passed,
         };
         search.record(rate, outcome);
@@ -111,7 +111,7 @@ fn transient_missing_objects_do_not_lower_the_capacity() {
 fn single_incomplete_step_is_no_result() {
     let mut rates = RateSearch::new(100.0, 1000.0, 1.0);
     rates.record(100.0, StepOutcome::Passed);
-    rates.record(200.0, StepOutcome::Incomplete);
+    rates.record(200.0, StepOutcome::FailedSlowly);
     assert!(rates.is_unconfirmed() && rates.established_range().is_none());
 }
 
@@ -156,7 +156,7 @@ fn search_over_counts_tries_only_integer_values() {
         let outcome = if size <= 14.0 {
             StepOutcome::Passed
         } else {
-            StepOutcome::Incomplete
+            StepOutcome::FailedSlowly
         };
         sizes.record(size, outcome);
     }

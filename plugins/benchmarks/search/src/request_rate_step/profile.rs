@@ -59,6 +59,12 @@ impl ProfileTemplate {
         self.spec()["rate"].as_f64().unwrap_or(0.0)
     }
 
+    /// Returns true if a step with more requests addresses more objects.
+    pub(super) fn uses_index(&self) -> bool {
+        let spec = self.spec().to_string();
+        spec.contains("$index") || spec.contains("${index")
+    }
+
     pub(super) fn render(&self, step: StepPlan, is_first_step: bool) -> StepProfile {
         let rate = step.rate / f64::from(self.runners);
         let clients = self.clients(rate);

@@ -113,11 +113,36 @@ fn poisson_steps_are_extended_and_repeated_only_with_time_to_spare() {
             ..Config::default()
         };
         let load = RequestWorkload::new(&profile, &config).unwrap();
-        assert_eq!(load.total_step_seconds(100.0), total_seconds);
+        assert_eq!(
+            load.expected_seconds(NextStep::usual(100.0)),
+            f64::from(total_seconds)
+        );
         let warning = load.short_step_warning(100.0);
         assert!(
             warning.as_deref().unwrap_or("none").ends_with(expected),
             "{warning:?}"
         );
+    }
+}
+
+#[test]
+fn long_step_stays_within_the_requests_of_the_preview() {
+    let step = NextStep {
+        rate: 1000.0,
+        long_seconds: Some(29.5),
+    };
+    for (path, to, is_limited) in [
+        ("/a-$index", 5000.0, true),
+        ("/a-$index", 6000.0, false),
+        ("/a", 1000.0, false),
+    ] {
+        let config = Config {
+            to,
+            ..Config::default()
+        };
+        let profile = json!({"specs": [{"requests": [{"request": {"path": path}}]}]});
+        let load = RequestWorkload::new(&profile, &config).unwrap();
+        assert_eq!(load.expected_seconds(step), 30.0);
+        assert_eq!(load.length_limit(step).is_some(), is_limited, "{to}");
     }
 }

@@ -45,6 +45,12 @@ pub(super) struct StepPlan {
     pub(super) arrivals: Arrivals,
 }
 
+impl StepPlan {
+    pub(super) fn requests(self) -> f64 {
+        self.rate * self.seconds as f64
+    }
+}
+
 /// The requirements and the limits that determine the [`StepPlan`] at each rate.
 pub(super) struct StepTiming {
     /// The number of requests that the thresholds need as samples.
@@ -138,7 +144,7 @@ impl StepTiming {
         let (target, seconds) = (self.target_requests(), step.seconds as f64);
         let max_slower_rate = (target / seconds).min(step.rate);
         let max_requests = target + max_slower_rate;
-        (seconds < self.max_seconds && max_requests > step.rate * seconds).then_some(max_requests)
+        (seconds < self.max_seconds && max_requests > step.requests()).then_some(max_requests)
     }
 
     /// Describes the steps for a dry run, for example `steps of 5 s each`.
@@ -179,7 +185,7 @@ impl StepTiming {
                  hide an overload; raise --timeout to {}s",
                 (seconds + WARM_UP_SECONDS) * 2 * MIN_REPEATED_STEPS
             )),
-            Arrivals::PoissonThenUniform if rate * (seconds as f64) < MIN_POISSON_REQUESTS => {
+            Arrivals::PoissonThenUniform if step.requests() < MIN_POISSON_REQUESTS => {
                 Some(format!(
                     "with Poisson arrivals, the load of a step at {rate}/s varies by over 5%, which affects its latency; raise --step, and --timeout with it"
                 ))

@@ -17,6 +17,8 @@ use crate::{
 
 /// Number of steps between the ticks of the y axis, at most. A linear x axis has two more.
 const MAX_TICK_STEPS: f64 = 5.0;
+/// Number of dash patterns that the style sheet defines, including the solid line.
+const PATTERNS: usize = 5;
 /// Lines with more points have no dots.
 const MAX_DOTS: usize = 12;
 /// A threshold that is further from the values than this factor is not drawn, because it would flatten the lines.
@@ -127,7 +129,7 @@ impl Chart {
         });
         html! {
             @for (entry, lines) in group_by(&self.lines, |line| Some(line.legend_entry())) {
-                span.key { i.swatch.(colour_class(lines[0])).dashed[lines[0].is_dashed] {} (entry) }
+                span.key { i.swatch.(stroke_class(lines[0])).dashed[lines[0].is_dashed] {} (entry) }
             }
             @for ((status, label), _) in instants { span.key { i.instant.(status.css_class()) {} (label) } }
             @if self.results.iter().any(|(_, status)| *status == Status::Warning) {
@@ -224,7 +226,7 @@ impl Plot {
         let headings = join_lines(headings.map(|(_, heading)| heading.clone()));
         let headings = Some(headings).filter(|headings| !headings.is_empty());
         html! {
-            path.(colour_class(line)).dashed[line.is_dashed] d=(path)
+            path.(stroke_class(line)).dashed[line.is_dashed] d=(path)
                 data-name=(line.name) data-values=(values) data-headings=[headings] {}
             @if !dots.is_empty() { path.dots.(colour_class(line)) d=(dots) {} }
             @for ends in &line.error_bars { path.error-bar.(colour_class(line)) d=(self.error_bar(*ends)) {} }
@@ -244,6 +246,13 @@ impl Plot {
 
 fn colour_class(line: &Line) -> String {
     format!("c{}", line.colour % MAX_LINES)
+}
+
+fn stroke_class(line: &Line) -> String {
+    match line.pattern % PATTERNS {
+        0 => colour_class(line),
+        pattern => format!("{} p{pattern}", colour_class(line)),
+    }
 }
 
 /// Joins texts with newlines, at which the script splits them.

@@ -58,6 +58,7 @@ impl<'a> ProgressReporter<'a> {
         for (class, results) in population.results.iter_mut().enumerate() {
             let remaining = (arrivals.remaining as f64 * mix.ratio(class)).round() as u64;
             let planned = Write::ALL.map(|write| results.planned(write) + remaining);
+            results.objects.flush();
             population.is_aborted |= results
                 .latencies
                 .flush(&population.objects, |write| planned[write as usize])?;
@@ -96,8 +97,8 @@ impl<'a> ProgressReporter<'a> {
             .iter()
             .filter_map(|results| results.writes.get(&write))
         {
-            done += counts.reached;
-            planned += counts.planned;
+            done += counts.reached + counts.expired;
+            planned += counts.planned + counts.expired;
         }
         let message = format!("{prefix}backlog {backlog}, {}", write.goal());
         run::progress(&message, done, planned);

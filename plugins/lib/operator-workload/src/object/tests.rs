@@ -1,7 +1,9 @@
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
-    Outcome::{Failed, HeldBeforeUpdate, Reached, Rejected, SameGeneration, TimedOut, Vanished},
+    Outcome::{
+        Expired, Failed, HeldBeforeUpdate, Reached, Rejected, SameGeneration, TimedOut, Vanished,
+    },
     State::{InFlight, Queued, Resting, Waiting},
     Write::{Create, Delete, Update},
     *,
@@ -10,6 +12,7 @@ use crate::{file::OperatorFile, watch::CheckId};
 
 const SENT_NS: u64 = 100;
 const EVENT_NS: u64 = 200;
+const CHILD_EVENT_NS: u64 = 300;
 const EVENT_TIME: EventTime = EventTime {
     at_ns: EVENT_NS,
     is_exact: true,
@@ -37,11 +40,13 @@ enum Input {
     Event(&'static [Status]),
     /// An event that arrived before the current write was sent.
     EarlyEvent(&'static [Status]),
+    /// An event of a child of `gone`, with its UID.
+    Child(&'static str, &'static [Status]),
     /// The population has decided the outcome, without an event.
     Timeout,
 }
 
-use Input::{Accept, Due, EarlyEvent, Event, Reject, Sent, Timeout};
+use Input::{Accept, Child, Due, EarlyEvent, Event, Reject, Sent, Timeout};
 use Status::{Broken, Gone, Ready, Scheduled, Updated};
 
 type Position = (Write, State);
@@ -86,18 +91,35 @@ fn class_with_update_goal() -> Class {
     )
 }
 
+fn class_with_ttl() -> Class {
+    let spec = json!({"ttlSecondsAfterFinished": 0});
+    class(
+        &json!({"manifest": {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "job-$index"}, "spec": spec}}),
+    )
+}
+
+fn class_with_suspension() -> Class {
+    class(&json!({"update": {"spec": {"suspend": true}}, "readyAfterUpdate": false}))
+}
+
+fn class_with_children() -> Class {
+    class(&json!({
+        "manifest": {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"generateName": "job-"}},
+        "gone": {"child": {"apiVersion": "v1", "kind": "Pod"}},
+    }))
+}
+
 fn checks(class: &Class, status: Status) -> Vec<CheckId> {
-    match (status, class.update.as_ref().map(|update| &update.end)) {
-        (Scheduled, _) => vec![class.milestones[0].watched.check_id],
-        (Ready, _) => vec![class.ready().check_id],
-        (Broken, _) => vec![class.failures[0].check_id],
-        (Updated, Some(UpdateEnd::Goal(updated))) => vec![updated.check_id],
-        (Updated, Some(UpdateEnd::Generation { label, fields })) => {
-            let caught_up = fields.iter().map(|field| field.has_caught_up);
-            caught_up.chain([*label]).collect()
-        }
-        (Updated, None) | (Gone, _) => Vec::new(),
-    }
+    let goal = match (status, class.update.as_ref().map(|update| &update.end)) {
+        (Scheduled, _) => &class.milestones[0].goal,
+        (Ready, _) => class.ready(),
+        (Broken, _) => &class.failures[0],
+        (Updated, Some(UpdateEnd::Goal(updated))) => updated,
+        (Updated, Some(UpdateEnd::Generation { label, .. })) => return vec![*label],
+        (Updated, None) | (Gone, _) => return Vec::new(),
+    };
+    let tests = goal.state.tests().into_iter();
+    tests.map(|test| test.check_id).collect()
 }
 
 fn observation(class: &Class, statuses: &[Status], received_ns: u64) -> Observation {
@@ -125,6 +147,11 @@ fn apply(class: &Class, object: &mut Object, input: Input) -> (Option<Outcome>, 
         Reject => object.on_response(class, SENT_NS, Err("denied".to_owned())),
         Event(statuses) => object.on_event(class, observation(class, statuses, EVENT_NS)),
         EarlyEvent(statuses) => object.on_event(class, observation(class, statuses, SENT_NS - 1)),
+        Child(uid, statuses) => {
+            let mut observation = observation(class, statuses, CHILD_EVENT_NS);
+            (observation.source, observation.event.uid) = (class.gone[0], uid.to_owned());
+            object.on_event(class, observation)
+        }
         Timeout => Some(TimedOut),
     };
     match outcome
@@ -297,4 +324,89 @@ fn event_is_deferred_until_the_response_or_the_timeout() {
         let case = (state, deadline_ns, is_exact);
         assert_eq!(object.must_defer(&observation), expected, "{case:?}");
     }
+}
+
+#[test]
+fn ttl_may_delete_an_object_that_has_finished() {
+    #[rustfmt::skip]
+    let transitions = [
+        ((Create, Waiting), Event(&[Gone]),        Some(Vanished),            None),
+        ((Create, Waiting), Event(&[Ready, Gone]), Some(Reached(EVENT_TIME)), Some((Delete, Resting))),
+        ((Delete, Resting), Event(&[Gone]),        Some(Expired),             None),
+        ((Delete, Queued),  Event(&[Gone]),        Some(Expired),             None),
+        ((Delete, Waiting), EarlyEvent(&[Gone]),   Some(Expired),             None),
+        ((Delete, Waiting), Event(&[Gone]),        Some(Reached(EVENT_TIME)), None),
+    ];
+    assert_transitions(class_with_ttl, &transitions);
+}
+
+#[test]
+fn deletion_in_the_last_event_of_a_create_also_ends_the_next_write() {
+    for (class, statuses, expected) in [
+        (class_with_ttl(), &[Ready][..], None),
+        (class_with_ttl(), &[Ready, Gone][..], Some(Expired)),
+        (class_without_update(), &[Broken, Gone][..], Some(Vanished)),
+    ] {
+        let mut object = object_at(&class, (Create, Waiting));
+        apply(&class, &mut object, Event(statuses));
+        assert_eq!(object.premature_deletion(&class), expected, "{statuses:?}");
+    }
+}
+
+#[test]
+fn update_that_ends_readiness_needs_only_its_generation() {
+    #[rustfmt::skip]
+    let transitions = [
+        ((Update, Waiting), Event(&[Ready]),           None,                      Some((Update, Waiting))),
+        ((Update, Waiting), Event(&[Updated]),         Some(Reached(EVENT_TIME)), Some((Delete, Resting))),
+        ((Update, Waiting), Event(&[Updated, Broken]), Some(Failed(0)),           Some((Delete, Resting))),
+    ];
+    assert_transitions(class_with_suspension, &transitions);
+}
+
+#[test]
+fn delete_ends_with_the_last_of_the_object_and_its_children() {
+    let (a, b, own) = (Child("a", &[]), Child("b", &[]), Event(&[Gone]));
+    let (a_gone, b_gone) = (Child("a", &[Gone]), Child("b", &[Gone]));
+    #[rustfmt::skip]
+    let cases: [(&[Input], Option<u64>); 6] = [
+        (&[own],                       Some(EVENT_NS)),
+        (&[a, own],                    None),
+        (&[a, a_gone],                 None),
+        (&[a, b, own, a_gone],         None),
+        (&[a, b, own, a_gone, b_gone], Some(CHILD_EVENT_NS)),
+        (&[a, own, own, a_gone],       Some(CHILD_EVENT_NS)),
+    ];
+    for (inputs, end_ns) in cases {
+        let class = class_with_children();
+        let mut object = object_at(&class, (Delete, Waiting));
+        let outcomes = inputs
+            .iter()
+            .filter_map(|input| apply(&class, &mut object, *input).0);
+        let expected = end_ns.map(|at_ns| {
+            Reached(EventTime {
+                at_ns,
+                is_exact: true,
+            })
+        });
+        assert_eq!(
+            Vec::from_iter(outcomes),
+            Vec::from_iter(expected),
+            "{inputs:?}"
+        );
+    }
+}
+
+#[test]
+fn generated_name_is_known_before_any_further_write() {
+    let class = class_with_children();
+    let mut object = object_at(&class, (Create, Waiting));
+    let mut of_child = observation(&class, &[], EVENT_NS);
+    of_child.source = class.gone[0];
+    assert!(object.must_defer(&of_child));
+    assert_eq!(object.next_write(&class, &TimedOut), None);
+    apply(&class, &mut object, Event(&[]));
+    assert_eq!(object.name, "name");
+    assert!(!object.must_defer(&of_child));
+    assert_eq!(object.next_write(&class, &TimedOut), Some(Delete));
 }
