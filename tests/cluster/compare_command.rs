@@ -17,7 +17,7 @@ fn detects_latency_regression_from_larger_list() {
             .chain(["--kubeconfig", &kubeconfig]);
         let _ = kperf.run(&args.collect::<Vec<_>>()).assert_exit_code(0);
     };
-    let list = "run --plugin quorum_list --set version=v1 --set resource=configmaps --total 15";
+    let list = "run --plugin quorum_list --set version=v1 --set resource=configmaps --total 15 --server-metrics off";
     for side in ["before", "after"] {
         if side == "after" {
             run_on_server("data cm add long --total 300 --size 4096");

@@ -2,16 +2,18 @@
 
 use std::{fs, os::unix::fs::symlink};
 
-use kperf_control_plane::{Component, GoModule};
+use kperf_control_plane::Component;
 use kperf_tests::{
     Kperf, kperf,
     process_memory::resident_kib,
-    repo_root,
     report_assertions::{finding, metric},
 };
 use serde_json::json;
 
-use crate::local_control_plane::{ENVTEST, install};
+use crate::{
+    local_control_plane::{ENVTEST, install},
+    started_programs::{BASELINE_DELAY, operator_build},
+};
 
 const TICK_SECONDS: f64 = 0.01;
 
@@ -200,12 +202,26 @@ fn children_are_collected_without_a_controller_manager() {
             "{name}"
         );
     }
-    let [time, per_object] = ["component_cpu_time", "component_cpu_per_object"]
-        .map(|name| metric(&report, name, &[("component", "manager")]).unwrap());
-    let objects = (time / per_object).round();
+    assert_eq!(
+        metric(
+            &report,
+            "component_cpu_per_object",
+            &[("component", "manager")]
+        ),
+        metric(&report, "controller_cpu_per_object", &[]),
+        "one process has two costs"
+    );
+    let objects = metric(&report, "controller_cpu", &[])
+        .zip(metric(&report, "controller_cpu_per_object", &[]))
+        .map(|(time, per_object)| (time / per_object).round());
+    // On a busy machine, the warm-up's 10 objects may not be ready in time. Their work then counts, and so must they.
+    let includes_warm_up = report["findings"]
+        .to_string()
+        .contains("include the warm-up and its objects");
+    let expected = if includes_warm_up { 30.0 } else { 20.0 };
     assert!(
-        (20.0..30.0).contains(&objects),
-        "the cost per object includes the 10 objects of the warm-up: {objects}"
+        (expected..expected + 10.0).contains(&objects.unwrap()),
+        "expected {expected} objects, but the cost per object has {objects:?}"
     );
     for repetition in [
         "\n  controller  ",
@@ -224,20 +240,10 @@ fn example_gate() -> Kperf {
     let kperf = kperf!();
     install(&kperf, "bin", &ENVTEST);
     kperf.run(&["new", "controller"]).assert_exit_code(0);
-    let source = repo_root().join("tests/operator");
-    let module = GoModule::from_sources(
-        &source,
-        "widget-operator",
-        "-X main.defaultReconcileDelay=0s",
-    )
-    .unwrap();
-    let built = module
-        .programs(&[("operator", "kperf-widget-operator")])
-        .unwrap();
-    symlink(&built[0], kperf.path("old")).unwrap();
+    symlink(operator_build(BASELINE_DELAY), kperf.path("old")).unwrap();
     // Concurrent tests must not share the operator's default ports.
     let file = fs::read_to_string(kperf.path("controller.yaml")).unwrap();
-    let flags = "- $manager\n      - --webhook-port=0\n      - --pprof-bind-address=0";
+    let flags = "- $manager\n      - --reconcile-delay=0s\n      - --webhook-port=0\n      - --pprof-bind-address=0";
     kperf.write("controller.yaml", &file.replace("- $manager", flags));
     kperf
 }

@@ -35,6 +35,7 @@ mod live_view;
 mod load_cleanup;
 mod local_control_plane;
 mod local_figures;
+mod log_tail;
 mod malicious_plugins;
 mod network_benchmarks;
 mod network_launch;

@@ -59,6 +59,16 @@ fn audited_seconds(
     bounds
 }
 
+/// The example's `ready`, for a Deployment without replicas.
+fn is_rolled_out(deployment: &Value) -> bool {
+    let conditions = deployment["status"]["conditions"].as_array();
+    ["MinimumReplicasAvailable", "NewReplicaSetAvailable"]
+        .into_iter()
+        .all(|reason| {
+            (conditions.into_iter().flatten()).any(|condition| condition["reason"] == reason)
+        })
+}
+
 fn mean(values: &[f64]) -> f64 {
     values.iter().sum::<f64>() / values.len() as f64
 }
@@ -110,20 +120,13 @@ fn deployment_latencies_agree_with_the_audit_log() {
         .filter_map(|line| serde_json::from_str(line).ok())
         .collect();
     events.sort_by_key(|event| timestamp(event, "requestReceivedTimestamp"));
-    let is_available = |object: &Value| {
-        let mut conditions = object["status"]["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        conditions
-            .any(|condition| condition["type"] == "Available" && condition["status"] == "True")
-    };
-    let is_reconciled = |object: &Value| object["status"]["observedGeneration"] == 2;
+    let is_reconciled =
+        |object: &Value| object["status"]["observedGeneration"] == 2 && is_rolled_out(object);
     let is_gone = |object: &Value| object["kind"] == "Status";
     for (name, [earliest, latest]) in [
         (
             "create_to_ready",
-            audited_seconds(&events, "create", is_available),
+            audited_seconds(&events, "create", is_rolled_out),
         ),
         (
             "update_to_reconciled",

@@ -5,7 +5,7 @@ use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
-    sync::{Arc, LazyLock, Mutex, mpsc},
+    sync::{Arc, Mutex, PoisonError, Weak, mpsc},
     thread,
     time::{Duration, SystemTime},
 };
@@ -19,8 +19,17 @@ use serde_json::{Value, json};
 
 use crate::admin_kubeconfig;
 
-static PLANE: LazyLock<ControlPlane> =
-    LazyLock::new(|| ControlPlane::start(Options::full().nodes(2).local_exec()).unwrap());
+/// Concurrent tests share a control plane. It stops after the last of them, because it uses CPU time even when idle.
+fn shared_plane() -> Arc<ControlPlane> {
+    static PLANE: Mutex<Weak<ControlPlane>> = Mutex::new(Weak::new());
+    let mut running = PLANE.lock().unwrap_or_else(PoisonError::into_inner);
+    running.upgrade().unwrap_or_else(|| {
+        let options = Options::full().nodes(2).local_exec();
+        let plane = Arc::new(ControlPlane::start(options).unwrap());
+        *running = Arc::downgrade(&plane);
+        plane
+    })
+}
 
 /// A fake pprof profile: binary data that is longer than one frame.
 fn profile() -> Vec<u8> {
@@ -46,9 +55,14 @@ fn serve_profiles() -> u16 {
 }
 
 /// Waits for a LoadBalancer Service to exist, and sets its ingress address to the loopback address.
-fn assign_ingress_ip(program: &mut kperf_tests::ChildProcess, namespace: &str, name: &str) {
+fn assign_ingress_ip(
+    plane: &ControlPlane,
+    program: &mut kperf_tests::ChildProcess,
+    namespace: &str,
+    name: &str,
+) {
     let path = format!("/api/v1/namespaces/{namespace}/services/{name}/status");
-    let client = PLANE.client().unwrap();
+    let client = plane.client().unwrap();
     let status = json!({"status": {"loadBalancer": {"ingress": [{"ip": "127.0.0.1"}]}}});
     program.wait_until("the Service has its address", || {
         let patched = client
@@ -69,6 +83,7 @@ fn service(name: &str, port: u16) -> String {
 #[test]
 #[ignore = "needs a control plane"]
 fn kube_burner_collects_pprof_and_measures_service_latency() {
+    let plane = shared_plane();
     let (kperf, port) = (kperf!(), serve_profiles());
     let pod = "{apiVersion: v1, kind: Pod, metadata: {name: web, labels: {app: web}}, spec: {containers: [{name: c, image: i}]}}";
     kperf.write("pod.yml", pod);
@@ -94,9 +109,9 @@ fn kube_burner_collects_pprof_and_measures_service_latency() {
         "--output",
         "kube_burner_json=out/",
     ];
-    let run = ["run", "jobs.yml", "--kubeconfig", &admin_kubeconfig(&PLANE)];
+    let run = ["run", "jobs.yml", "--kubeconfig", &admin_kubeconfig(&plane)];
     let mut running = kperf.start(&[&run[..], &outputs].concat());
-    assign_ingress_ip(&mut running, "called", "open");
+    assign_ingress_ip(&plane, &mut running, "called", "open");
     let output = running.wait().assert_exit_code(0);
 
     let files: Vec<_> = fs::read_dir(kperf.path("out"))
@@ -132,6 +147,7 @@ fn kube_burner_collects_pprof_and_measures_service_latency() {
 #[test]
 #[ignore = "needs a control plane"]
 fn clusterloader2_measures_service_creation_latency_and_saves_server_metrics() {
+    let plane = shared_plane();
     let kperf = kperf!();
     kperf.write("service.yaml", &service("{{.Name}}", serve_profiles()));
     let measurement = |method: &str, action: &str| {
@@ -157,10 +173,10 @@ fn clusterloader2_measures_service_creation_latency_and_saves_server_metrics() {
         "run",
         "config.yaml",
         "--kubeconfig",
-        &admin_kubeconfig(&PLANE),
+        &admin_kubeconfig(&plane),
     ];
     let mut running = kperf.start(&[&run[..], &outputs].concat());
-    assign_ingress_ip(&mut running, "reachable-1", "web-0");
+    assign_ingress_ip(&plane, &mut running, "reachable-1", "web-0");
     let _ = running.wait().assert_exit_code(0);
 
     let report = kperf.json("r.json");
@@ -219,6 +235,7 @@ fn serve_proxy(opened_at: Arc<Mutex<SystemTime>>) -> mpsc::Receiver<Value> {
 #[test]
 #[ignore = "needs a control plane"]
 fn kube_burner_measures_network_policy_latency() {
+    let plane = shared_plane();
     let kperf = kperf!();
     let opened_at = Arc::new(Mutex::new(SystemTime::now() + Duration::from_secs(3600)));
     let plans = serve_proxy(Arc::clone(&opened_at));
@@ -255,7 +272,7 @@ fn kube_burner_measures_network_policy_latency() {
     let file = json!({"global": {"measurements": [measurement]}, "jobs": [job("pod", 9), job("policies", 1)]});
     kperf.write("jobs.yml", &file.to_string());
     let outputs = ["--output=json=r.json", "--output=kube_burner_json=out/"];
-    let run = ["run", "jobs.yml", "--kubeconfig", &admin_kubeconfig(&PLANE)];
+    let run = ["run", "jobs.yml", "--kubeconfig", &admin_kubeconfig(&plane)];
     let output = kperf.run(&[&run[..], &outputs, &["--set=reportObjects=true"]].concat());
     let _ = output.assert_exit_code(3);
 
@@ -307,6 +324,7 @@ fn kube_burner_measures_network_policy_latency() {
 #[test]
 #[ignore = "needs a control plane"]
 fn clusterloader2_measures_load_balancer_node_sync_latency() {
+    let plane = shared_plane();
     let kperf = kperf!();
     kperf.write("service.yaml", &service("{{.Name}}", 80));
     let measurement = |action: &str| {
@@ -321,7 +339,7 @@ fn clusterloader2_measures_load_balancer_node_sync_latency() {
     kperf.write("config.yaml", &format!("{config:#}"));
     // A cloud controller would write these events. The event for `web-0` exists from an earlier update, so only its
     // count increases.
-    let client = PLANE.client().unwrap();
+    let client = plane.client().unwrap();
     let post_update_event = |name: &str| {
         let event = json!({"metadata": {"name": name}, "reason": "UpdatedLoadBalancer", "count": 1,
             "involvedObject": {"kind": "Service", "namespace": "synced-1", "name": name}});
@@ -333,7 +351,7 @@ fn clusterloader2_measures_load_balancer_node_sync_latency() {
     post_update_event("web-0");
     let run = ["run", "config.yaml", "--yes", "--output=json=r.json"];
     let mut running =
-        kperf.start(&[&run[..], &["--kubeconfig", &admin_kubeconfig(&PLANE)]].concat());
+        kperf.start(&[&run[..], &["--kubeconfig", &admin_kubeconfig(&plane)]].concat());
     let count_excluded = || {
         let path =
             "/api/v1/nodes?labelSelector=node.kubernetes.io/exclude-from-external-load-balancers";

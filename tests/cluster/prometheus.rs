@@ -287,8 +287,9 @@ fn assert_query_thresholds(
             "10",
             "--client",
             "80",
-            "--duration",
-            "8s",
+            // With a duration, a delay near the end would drop requests.
+            "--total",
+            "80",
             "--output",
             "json=r.json",
             "--prometheus",

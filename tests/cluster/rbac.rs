@@ -6,7 +6,7 @@ mod tenant;
 
 use std::{
     collections::BTreeSet,
-    fs, iter,
+    iter,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::Mutex,
@@ -22,7 +22,7 @@ use kperf_tests::{
 };
 use serde_json::{Value, json};
 
-use crate::{admin_kubeconfig, kwok_cluster};
+use crate::{admin_kubeconfig, kwok_cluster, log_tail::LogTail};
 
 const AUDIT_POLICY: &str = "
 apiVersion: audit.k8s.io/v1
@@ -37,8 +37,8 @@ const TENANT: &str = "tenant";
 /// The first role of a row, and a function that runs the row's commands.
 type Case = (&'static str, fn(&User<'_>));
 
-/// More concurrent cases overload a control plane on two cores.
-const WORKERS: usize = 6;
+/// More concurrent cases overload a control plane that shares two cores with other tests.
+const WORKERS: usize = 4;
 
 /// The outer entries run concurrently, the slowest first. The inner entries run in order.
 const CASES: &[&[Case]] = &[
@@ -118,11 +118,11 @@ impl<'a> User<'a> {
             ("resource", resource),
         ]
         .map(|(key, value)| format!(r#""{key}":"{value}""#));
+        let mut log = LogTail::new(self.audit_log.to_owned());
         let mut process = self.start(args);
         process.wait_until(&format!("a request to {verb} {resource}"), || {
-            let log = fs::read_to_string(self.audit_log).unwrap_or_default();
             let is_request = |line: &str| fields.iter().all(|field| line.contains(field));
-            let is_logged = log.lines().any(is_request);
+            let is_logged = log.read_new_lines().lines().any(is_request);
             is_logged
                 .then_some(())
                 .ok_or_else(|| "not in the audit log".to_owned())

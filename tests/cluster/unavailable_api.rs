@@ -1,6 +1,6 @@
 //! Kubernetes cannot finish deleting a namespace while an aggregated API is down.
 
-use kperf_control_plane::{Client, ControlPlane, Options};
+use kperf_control_plane::{Client, Component, ControlPlane, Options};
 use kperf_tests::{ClusterCli, eventually, kperf};
 use serde_json::{Value, json};
 
@@ -36,7 +36,8 @@ fn namespace_status(client: &Client, run: &str) -> u16 {
 #[test]
 #[ignore = "needs a control plane"]
 fn unavailable_api_fails_the_cleanup_only_if_the_run_has_used_it() {
-    let plane = ControlPlane::start(Options::full().dedicated()).unwrap();
+    let options = Options::api_server().with(Component::ControllerManager);
+    let plane = ControlPlane::start(options.dedicated()).unwrap();
     let client = plane.client().unwrap();
     let cli = ClusterCli {
         kperf: &kperf!(),

@@ -8,6 +8,7 @@ pub(crate) mod containers;
 mod existing;
 mod fixture;
 pub(crate) mod images;
+mod queue;
 mod tests;
 mod users;
 
@@ -17,18 +18,22 @@ use std::{
     path::PathBuf,
     process::{self, Command, Stdio},
     sync::{
-        OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
-        atomic::{AtomicU32, Ordering},
+        LazyLock, OnceLock,
+        atomic::{AtomicU32, AtomicUsize, Ordering},
     },
     thread,
     time::SystemTime,
 };
 
 use kperf_control_plane::Client;
-use kperf_tests::{ChildProcess, ProcessOutput, eventually};
+use kperf_tests::{ChildProcess, ProcessOutput};
 use serde_json::{Value, json};
 
-use self::fixture::Fixture;
+use self::{
+    fixture::Fixture,
+    queue::{Access, Queue, Ticket},
+};
+use crate::polling::eventually;
 
 /// Ends the name of each test that uses the `privileged` cluster.
 const PRIVILEGED_SUFFIX: &str = "under_privileged_default";
@@ -81,56 +86,64 @@ impl PodSecurity {
 
 /// Shares the `restricted` cluster, for a test that stays in its own namespaces.
 pub(crate) fn restricted() -> ClusterGuard {
-    lock_shared(PodSecurity::Restricted)
+    lock(PodSecurity::Restricted, Access::Shared)
 }
 
 /// Like [`restricted`], for the `privileged` cluster.
 pub(crate) fn privileged() -> ClusterGuard {
-    lock_shared(PodSecurity::Privileged)
+    lock(PodSecurity::Privileged, Access::Shared)
 }
 
 /// Locks the `restricted` cluster for a test that inspects all namespaces or disturbs other tests.
 pub(crate) fn restricted_exclusive() -> ClusterGuard {
-    lock_exclusive(PodSecurity::Restricted)
+    lock(PodSecurity::Restricted, Access::Exclusive)
 }
 
 /// Like [`restricted_exclusive`], for the `privileged` cluster.
 pub(crate) fn privileged_exclusive() -> ClusterGuard {
-    lock_exclusive(PodSecurity::Privileged)
+    lock(PodSecurity::Privileged, Access::Exclusive)
 }
 
-fn lock_shared(level: PodSecurity) -> ClusterGuard {
-    let guard = get_or_start(level).read();
-    ClusterGuard::Shared(guard.unwrap_or_else(PoisonError::into_inner)).enter()
-}
-
-fn lock_exclusive(level: PodSecurity) -> ClusterGuard {
-    let guard = get_or_start(level).write();
-    ClusterGuard::Exclusive(guard.unwrap_or_else(PoisonError::into_inner)).enter()
-}
-
-fn get_or_start(level: PodSecurity) -> &'static RwLock<Cluster> {
-    static CLUSTERS: [OnceLock<anyhow::Result<RwLock<Cluster>>>; 2] =
-        [const { OnceLock::new() }; 2];
+/// A test locks a cluster only once.
+fn lock(level: PodSecurity, access: Access) -> ClusterGuard {
+    static QUEUES: LazyLock<[Queue; 2]> = LazyLock::new(Default::default);
+    let test = thread::current().name().unwrap_or_default().to_owned();
     // Runs on an existing cluster rely on this convention to select their tests.
-    let is_named_privileged = thread::current()
-        .name()
-        .is_some_and(|test| test.ends_with(PRIVILEGED_SUFFIX));
     assert_eq!(
-        is_named_privileged,
+        test.ends_with(PRIVILEGED_SUFFIX),
         level == PodSecurity::Privileged,
         "a test's name must end with `{PRIVILEGED_SUFFIX}` if and only if it uses the privileged cluster"
     );
-    let cluster = CLUSTERS[level as usize].get_or_init(|| {
-        let cluster = match variable(existing::KUBECONFIG_VARIABLE) {
+    let ticket = QUEUES[level as usize].join(access, test);
+    let cluster = get_or_start(level);
+    ticket.wait_for_turn();
+    if let Some(fixture) = &cluster.fixture {
+        fixture.enter_network_namespace();
+    }
+    ClusterGuard {
+        cluster,
+        _ticket: ticket,
+    }
+}
+
+fn get_or_start(level: PodSecurity) -> &'static Cluster {
+    static CLUSTERS: [OnceLock<anyhow::Result<Cluster>>; 2] = [const { OnceLock::new() }; 2];
+    CLUSTERS[level as usize]
+        .get_or_init(|| match variable(existing::KUBECONFIG_VARIABLE) {
             Some(kubeconfig) => existing::connect(&kubeconfig, level),
             None => fixture::start(level),
-        };
-        cluster.map(RwLock::new)
-    });
-    cluster
+        })
         .as_ref()
         .unwrap_or_else(|error| panic!("cannot set up the {} cluster: {error:#}", level.as_str()))
+}
+
+/// Counts the tests of the `privileged` cluster that the command line selects. Returns 0 if the listing fails.
+fn count_privileged_tests() -> usize {
+    let mut list = Command::new(env::current_exe().unwrap_or_default());
+    let listing = run(list.arg("--list").args(env::args_os().skip(1))).unwrap_or_default();
+    listing
+        .matches(&format!("{PRIVILEGED_SUFFIX}: test"))
+        .count()
 }
 
 /// Reads an environment variable. An empty variable counts as unset.
@@ -151,27 +164,29 @@ fn run(command: &mut Command) -> anyhow::Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-pub(crate) enum ClusterGuard {
-    Shared(RwLockReadGuard<'static, Cluster>),
-    Exclusive(RwLockWriteGuard<'static, Cluster>),
-}
-
-impl ClusterGuard {
-    fn enter(self) -> Self {
-        if let Some(fixture) = &self.fixture {
-            fixture.enter_network_namespace();
-        }
-        self
-    }
+pub(crate) struct ClusterGuard {
+    cluster: &'static Cluster,
+    _ticket: Ticket<'static>,
 }
 
 impl Deref for ClusterGuard {
     type Target = Cluster;
 
     fn deref(&self) -> &Cluster {
-        match self {
-            Self::Shared(cluster) => cluster,
-            Self::Exclusive(cluster) => cluster,
+        self.cluster
+    }
+}
+
+/// Stops the `privileged` cluster after its last test. It has few tests, and uses CPU time even when it is idle.
+impl Drop for ClusterGuard {
+    fn drop(&mut self) {
+        static SELECTED: LazyLock<usize> = LazyLock::new(count_privileged_tests);
+        static FINISHED: AtomicUsize = AtomicUsize::new(0);
+        if let Some(fixture) = &self.fixture
+            && self.pod_security == PodSecurity::Privileged
+            && FINISHED.fetch_add(1, Ordering::AcqRel) + 1 == *SELECTED
+        {
+            fixture.stop();
         }
     }
 }

@@ -8,13 +8,16 @@ use std::{
 };
 
 use kperf_tests::{
-    ChildProcess, Kperf, eventually, kperf,
+    ChildProcess, Kperf, kperf,
     rbac::{OPTIONAL, RUNNER_GROUPS, Roles, SCENARIOS},
     report_assertions::{finding, metric},
 };
 use serde_json::{Value, json};
 
-use crate::cluster::{self, Cluster, images, under_both_policies};
+use crate::{
+    cluster::{self, Cluster, images, under_both_policies},
+    polling::{eventually, with_backoff},
+};
 
 pub(crate) const NAMESPACE: &str = "runnergroups-kperf-io";
 const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
@@ -26,19 +29,22 @@ const GROUP_LABEL: &str = "kperf-host.io%2Frunner-group";
 /// group from that of a concurrent warm-up.
 #[track_caller]
 fn wait_for_runner_job(cluster: &Cluster, scenario: &mut ChildProcess) -> Value {
-    scenario.wait_until("a runner group", || {
-        let schemas = cluster.items(&format!("{FLOW_SCHEMAS}?labelSelector={GROUP_LABEL}"));
-        let schema = schemas
-            .iter()
-            .find(|schema| schema["spec"]["matchingPrecedence"] == 500)
-            .ok_or("no FlowSchema with the precedence 500")?;
-        let group = schema["metadata"]["labels"]["kperf-host.io/runner-group"].as_str();
-        let mut jobs = cluster.items(&format!(
-            "{JOBS}?labelSelector={GROUP_LABEL}%3D{}",
-            group.unwrap()
-        ));
-        jobs.pop().ok_or_else(|| "no Job".to_owned())
-    })
+    scenario.wait_until(
+        "a runner group",
+        with_backoff(|| {
+            let schemas = cluster.items(&format!("{FLOW_SCHEMAS}?labelSelector={GROUP_LABEL}"));
+            let schema = schemas
+                .iter()
+                .find(|schema| schema["spec"]["matchingPrecedence"] == 500)
+                .ok_or("no FlowSchema with the precedence 500")?;
+            let group = schema["metadata"]["labels"]["kperf-host.io/runner-group"].as_str();
+            let mut jobs = cluster.items(&format!(
+                "{JOBS}?labelSelector={GROUP_LABEL}%3D{}",
+                group.unwrap()
+            ));
+            jobs.pop().ok_or_else(|| "no Job".to_owned())
+        }),
+    )
 }
 
 /// Waits until the API server has served a list request of each runner of `job`. Runners list only during the load.
@@ -50,20 +56,23 @@ fn wait_for_load(audit_log: &Path, job: &Value, scenario: &mut ChildProcess) {
     let mut log = BufReader::new(File::open(audit_log).unwrap());
     log.seek(SeekFrom::End(0)).unwrap();
     let mut pods = BTreeSet::new();
-    scenario.wait_until("each runner has sent a request", || {
-        let lines = (&mut log).lines().map_while(Result::ok);
-        let events = lines
-            .filter(|line| line.contains(&user))
-            .filter_map(|line| serde_json::from_str::<Value>(&line).ok())
-            .filter(|event| event["user"]["username"] == *user)
-            .filter(|event| event["verb"] == "list" && event["responseStatus"]["code"] == 200);
-        pods.extend(events.map(|event| {
-            event["user"]["extra"]["authentication.kubernetes.io/pod-name"].to_string()
-        }));
-        (job["spec"]["completions"] == pods.len())
-            .then_some(())
-            .ok_or_else(|| format!("requests from {pods:?}"))
-    });
+    scenario.wait_until(
+        "each runner has sent a request",
+        with_backoff(|| {
+            let lines = (&mut log).lines().map_while(Result::ok);
+            let events = lines
+                .filter(|line| line.contains(&user))
+                .filter_map(|line| serde_json::from_str::<Value>(&line).ok())
+                .filter(|event| event["user"]["username"] == *user)
+                .filter(|event| event["verb"] == "list" && event["responseStatus"]["code"] == 200);
+            pods.extend(events.map(|event| {
+                event["user"]["extra"]["authentication.kubernetes.io/pod-name"].to_string()
+            }));
+            (job["spec"]["completions"] == pods.len())
+                .then_some(())
+                .ok_or_else(|| format!("requests from {pods:?}"))
+        }),
+    );
 }
 
 #[track_caller]
@@ -216,13 +225,16 @@ fn scenario_completes_its_job_on_virtual_nodes_under_privileged_default() {
     let args: Vec<&str> = args.split(' ').chain([cluster.kubeconfig()]).collect();
     let mut running = kperf.start(&args);
     let mut job_uids = BTreeSet::new();
-    running.wait_until("the scenario has replaced its first Job", || {
-        let jobs = cluster.items("/apis/batch/v1/namespaces/job1pod100/jobs");
-        job_uids.extend(jobs.iter().map(|job| job["metadata"]["uid"].to_string()));
-        (job_uids.len() > 1)
-            .then_some(())
-            .ok_or(format!("{jobs:?}"))
-    });
+    running.wait_until(
+        "the scenario has replaced its first Job",
+        with_backoff(|| {
+            let jobs = cluster.items("/apis/batch/v1/namespaces/job1pod100/jobs");
+            job_uids.extend(jobs.iter().map(|job| job["metadata"]["uid"].to_string()));
+            (job_uids.len() > 1)
+                .then_some(())
+                .ok_or(format!("{jobs:?}"))
+        }),
+    );
     running.interrupt();
     let _ = running.wait().assert_exit_code(130);
     cluster.assert_no_node_pools();

@@ -3,13 +3,10 @@
 use std::{collections::BTreeSet, fs, path::Path};
 
 use kperf_formats::rfc3339;
-use kperf_tests::{
-    eventually,
-    kubelet_trace::{self, Request},
-};
+use kperf_tests::kubelet_trace::{self, Request};
 use serde_json::Value;
 
-use crate::cluster;
+use crate::{cluster, polling::eventually};
 
 const ADVICE: &str = "the kubelet has changed; see tests/data/kubelet/README.md";
 

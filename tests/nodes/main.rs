@@ -21,6 +21,7 @@ mod node_pools;
 mod observe;
 mod openshift;
 mod pod_startup;
+mod polling;
 mod rbac;
 mod relations;
 mod resource_quota;

@@ -12,7 +12,10 @@ use kperf_tests::{
 };
 use serde_json::Value;
 
-use crate::cluster::{self, Cluster, images, under_both_policies};
+use crate::{
+    cluster::{self, Cluster, images, under_both_policies},
+    polling::with_backoff,
+};
 
 /// Task states in a results file.
 const DONE: i64 = 4;
@@ -20,7 +23,7 @@ const FAILED: i64 = 5;
 const CANCELLED: i64 = 7;
 
 /// The rate is limited because all nodes may share the CPUs with other tests.
-const IPERF3: [&str; 3] = [
+pub(crate) const IPERF3: [&str; 3] = [
     "--benchmark=iperf3-tcp",
     "--set=omitSeconds=0",
     "--set=bitrateBitsPerSecond=10000000",
@@ -86,14 +89,17 @@ impl<'a> Launch<'a> {
     /// skip the line.
     #[track_caller]
     fn wait_for_orchestrator_log(&self, launcher: &mut ChildProcess, text: &str) -> String {
-        launcher.wait_until(text, || {
-            let log = self.orchestrator_log();
-            if log.contains(text) {
-                Ok(log)
-            } else {
-                Err(log)
-            }
-        })
+        launcher.wait_until(
+            text,
+            with_backoff(|| {
+                let log = self.orchestrator_log();
+                if log.contains(text) {
+                    Ok(log)
+                } else {
+                    Err(log)
+                }
+            }),
+        )
     }
 
     /// Reads the only results file.

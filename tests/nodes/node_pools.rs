@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use kperf_tests::{ClusterCli, eventually, kperf};
+use kperf_tests::{ClusterCli, kperf};
 use serde_json::{Value, json};
 
-use crate::cluster::{self, Cluster, images, under_both_policies};
+use crate::{
+    cluster::{self, Cluster, images, under_both_policies},
+    polling::eventually,
+};
 
 const NODES: &str = "/api/v1/nodes?labelSelector=type%3Dkperf-virtualnodes";
 const NAMESPACE: &str = "virtualnodes-kperf-io";

@@ -3,13 +3,16 @@
 use std::{thread, time::Duration};
 
 use kperf_tests::{
-    ChildProcess, Kperf, eventually, kperf,
+    ChildProcess, Kperf, kperf,
     rbac::{OBSERVE_ENDPOINTS, OBSERVE_PODS, Roles},
     report_assertions::metric,
 };
 use serde_json::{Value, json};
 
-use crate::cluster::{self, ClusterGuard, images};
+use crate::{
+    cluster::{self, ClusterGuard, images},
+    polling::eventually,
+};
 
 const MIB: f64 = 1_048_576.0;
 

@@ -3,7 +3,10 @@
 use kperf_tests::{ClusterCli, kperf, openshift::SecurityGroup};
 use serde_json::json;
 
-use crate::cluster::{self, images};
+use crate::{
+    cluster::{self, images},
+    network_launch::IPERF3,
+};
 
 /// Nothing assigns IDs here, so the pods run as the user of their image, and their volumes belong to root. Network
 /// benchmarks are the only pods that mount Secrets.
@@ -19,8 +22,8 @@ fn network_benchmark_runs_without_user_and_group_ids() {
         kubeconfig: cluster.kubeconfig(),
     };
     user.run(&format!(
-        "net launch --benchmark iperf3-tcp --set durationSeconds=1 --set omitSeconds=0 --namespace {namespace} \
-         --worker-image {} --keep",
+        "net launch {} --set durationSeconds=1 --namespace {namespace} --worker-image {} --keep",
+        IPERF3.join(" "),
         images::WORKER
     ))
     .assert_exit_code(0);

@@ -2,12 +2,13 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use kperf_tests::{ChildProcess, Kperf, ProcessOutput, eventually, kperf};
+use kperf_tests::{ChildProcess, Kperf, ProcessOutput, kperf};
 use serde_json::{Value, json};
 
 use crate::{
     cluster::{self, Cluster, images},
     kperf_scenarios::NAMESPACE as RUNNER_NAMESPACE,
+    polling::{eventually, with_backoff},
 };
 
 const TOTAL: u64 = 20;
@@ -91,12 +92,15 @@ impl<'a> Test<'a> {
 
     fn wait_for_load(&self, process: &mut ChildProcess) {
         let path = format!("/api/v1/namespaces/{}/configmaps", self.namespace);
-        process.wait_until("the load has started", || {
-            let count = self.cluster.items(&path).len();
-            (count > 10)
-                .then_some(())
-                .ok_or(format!("{count} ConfigMaps"))
-        });
+        process.wait_until(
+            "the load has started",
+            with_backoff(|| {
+                let count = self.cluster.items(&path).len();
+                (count > 10)
+                    .then_some(())
+                    .ok_or(format!("{count} ConfigMaps"))
+            }),
+        );
     }
 
     /// The server's responses to the requests of the load.

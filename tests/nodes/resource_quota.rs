@@ -1,9 +1,12 @@
 //! Runner groups in namespaces with a ResourceQuota and a LimitRange.
 
-use kperf_tests::{ClusterCli, eventually, kperf};
+use kperf_tests::{ClusterCli, kperf};
 use serde_json::{Value, json};
 
-use crate::cluster::{self, Cluster, images};
+use crate::{
+    cluster::{self, Cluster, images},
+    polling::eventually,
+};
 
 const GROUP: &str = "\
 name: quota

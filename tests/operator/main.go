@@ -37,7 +37,7 @@ func run(opts *options) error {
 		return fmt.Errorf("registering the reconciler: %w", err)
 	}
 	if opts.webhookPort != 0 {
-		if err := registerWebhooks(manager); err != nil {
+		if err := registerWebhooks(manager, opts.webhookDelay); err != nil {
 			return fmt.Errorf("registering the webhooks: %w", err)
 		}
 	}

@@ -16,6 +16,7 @@ type options struct {
 	probeAddress      string
 	pprofAddress      string
 	webhookPort       int
+	webhookDelay      time.Duration
 	workers           int
 	qps               float64
 	burst             int
@@ -35,6 +36,7 @@ func parseOptions(flags *flag.FlagSet, args []string) (*options, error) {
 	flags.StringVar(&o.probeAddress, "health-probe-bind-address", "127.0.0.1:8081", "address of /healthz and /readyz; 0 disables them")
 	flags.StringVar(&o.pprofAddress, "pprof-bind-address", "127.0.0.1:8082", "address of /debug/pprof; 0 disables it")
 	flags.IntVar(&o.webhookPort, "webhook-port", 9443, "port of the webhooks on 127.0.0.1; 0 disables them")
+	flags.DurationVar(&o.webhookDelay, "webhook-delay", 0, "time that the webhook at /delay sleeps before it admits a request")
 	flags.IntVar(&o.workers, "workers", 1, "maximum number of concurrent reconciles")
 	flags.Float64Var(&o.qps, "kube-api-qps", 0, "rate limit of the reconciler's requests; 0 is unlimited")
 	flags.IntVar(&o.burst, "kube-api-burst", 10, "burst of the rate limit")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
@@ -17,7 +18,12 @@ const (
 // widgetWebhook implements admission.Defaulter and admission.Validator.
 type widgetWebhook struct{}
 
-func registerWebhooks(manager ctrl.Manager) error {
+func registerWebhooks(manager ctrl.Manager, delay time.Duration) error {
+	admitLate := func(context.Context, admission.Request) admission.Response {
+		time.Sleep(delay)
+		return admission.Allowed("")
+	}
+	manager.GetWebhookServer().Register("/delay", &admission.Webhook{Handler: admission.HandlerFunc(admitLate)})
 	return ctrl.NewWebhookManagedBy(manager, &Widget{}).
 		WithDefaulter(widgetWebhook{}).
 		WithValidator(widgetWebhook{}).

@@ -18,6 +18,7 @@ mod load_setup;
 mod local_control_plane;
 mod measured_period;
 mod object_thresholds;
+mod restarted_programs;
 mod result_consistency;
 mod safeguards;
 mod server_warnings;

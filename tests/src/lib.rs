@@ -26,6 +26,7 @@ pub mod metrics_endpoint;
 pub mod openshift;
 pub mod process_memory;
 pub mod pseudo_terminal;
+pub mod queue_controller;
 pub mod rbac;
 pub mod released_data;
 pub mod report_assertions;

@@ -62,6 +62,8 @@ pub enum Behaviour {
     Scripted,
     /// Like `GenerationInStatus`, with one worker that takes [`DELAY`] for each new Widget.
     OneWorker,
+    /// Like `GenerationInStatus`, but each new Widget takes a token from a bucket that gains one every [`DELAY`].
+    RateLimited { burst: u32 },
 }
 
 /// Reconciles all Widgets until it is dropped. The CRD may be created later.
@@ -77,6 +79,8 @@ struct State {
     creates: AtomicU64,
     /// When the worker of [`Behaviour::OneWorker`] has finished its queue.
     worker_free_at: Mutex<Instant>,
+    /// When the bucket of [`Behaviour::RateLimited`] is full again.
+    bucket_full_at: Mutex<Instant>,
     /// The header lines of each scrape.
     scrapes: Mutex<Vec<Vec<String>>>,
 }
@@ -90,6 +94,7 @@ impl WidgetController {
             reconciles: AtomicU64::new(0),
             creates: AtomicU64::new(0),
             worker_free_at: Mutex::new(Instant::now()),
+            bucket_full_at: Mutex::new(Instant::now()),
             scrapes: Mutex::default(),
         });
         let weak = Arc::downgrade(&state);
@@ -172,6 +177,15 @@ impl State {
             *free_at = start + DELAY;
             drop(free_at);
             thread::sleep(start.saturating_duration_since(Instant::now()));
+        }
+        if let Behaviour::RateLimited { burst } = self.behaviour
+            && is_new
+        {
+            let mut full_at = self.bucket_full_at.lock().unwrap();
+            *full_at = Instant::now().max(*full_at) + DELAY;
+            let wait = full_at.saturating_duration_since(Instant::now() + DELAY * burst);
+            drop(full_at);
+            thread::sleep(wait);
         }
         if (self.behaviour == Behaviour::OnlyCreates && !is_new)
             || (self.behaviour == Behaviour::IgnoresFirstObject && text("name").ends_with("-0"))

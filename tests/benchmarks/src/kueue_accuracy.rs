@@ -1,7 +1,7 @@
 //! Runs the examples in `examples/operators/kueue` against a real Kueue with its default client limit, each run on a new local
 //! control plane. The audit log is the reference for the latencies, and runs of two minutes are the reference for the capacity.
 
-mod testbed;
+pub(crate) mod testbed;
 
 use std::{
     collections::BTreeMap,
@@ -51,7 +51,7 @@ pub(crate) fn measure(kperf: &Path, arguments: &Arguments) -> anyhow::Result<()>
     let directory = tempfile::tempdir()?;
     let runner = Runner {
         kperf,
-        testbed: Testbed::create(directory.path(), arguments.kueue.as_deref())?,
+        testbed: Testbed::create(directory.path(), arguments.kueue.as_deref(), &[])?,
         reports: arguments.reports.as_deref().unwrap_or(directory.path()),
     };
     fs::create_dir_all(runner.reports)?;

@@ -16,6 +16,7 @@ use anyhow::Context as _;
 use clap::{Parser, Subcommand, ValueEnum};
 
 mod audit_log_cost;
+mod cause_accuracy;
 mod closed_loop_throughput;
 mod cold_start;
 mod cpu_per_request;
@@ -173,6 +174,8 @@ enum Benchmark {
     },
     /// Accuracy of the latencies and of the capacity that operator benchmarks report for a real Kueue.
     Kueue(kueue_accuracy::Arguments),
+    /// Accuracy of the cause that a search names for a slow controller, and the gain from its advice.
+    Causes(cause_accuracy::Arguments),
     /// CPU time per request of typical loads against a real API server, compared with kperf (Go) and k6.
     #[command(alias = "kperf")]
     Peers(cpu_vs_peers::Arguments),
@@ -319,6 +322,7 @@ fn main() -> anyhow::Result<()> {
         Benchmark::Track { objects, rounds } => tracking_overhead::track(&kperf, objects, rounds),
         Benchmark::Flow { rate, seconds } => flow_cost::measure(&kperf, rate, seconds),
         Benchmark::Kueue(arguments) => kueue_accuracy::measure(&kperf, &arguments),
+        Benchmark::Causes(arguments) => cause_accuracy::measure(&kperf, &arguments),
         Benchmark::Peers(arguments) => cpu_vs_peers::peers(&builds, &arguments),
         Benchmark::Objects(arguments) => object_cost::measure(&builds, &arguments),
         Benchmark::Watch { file, more } => pod_latency_accuracy::watch(&kperf, &file, &more),

@@ -8,8 +8,12 @@ use kperf_tests::{
 };
 use serde_json::{Value, json};
 
+use crate::log_tail::LogTail;
+
 const WRITES: usize = 300;
 const WATCHERS: usize = 4;
+/// With many concurrent writes, a server that lacks CPU time falls behind its watches, and closes them.
+const WRITERS: usize = 4;
 const OBJECTS: usize = 50;
 /// `/proc` rounds the user and the system time of each server to 10 ms.
 const CPU_RESOLUTION_SECONDS: f64 = 0.06;
@@ -58,15 +62,20 @@ impl<'a> Row<'a> {
     fn check(&self) {
         let kperf = kperf!();
         let resource_version = self.create_objects();
+        let mut audit = WriteCounter::new(self);
         let cpu_before = self.cpu_seconds();
         let mut process = self.start_load(&kperf, &resource_version);
-        let min_cpu = self.cpu_during_writes(&mut process) - CPU_RESOLUTION_SECONDS;
-        let output = process.wait().assert_exit_code(0);
+        let min_cpu = self.cpu_during_writes(&mut process, &mut audit) - CPU_RESOLUTION_SECONDS;
+        let output = process.wait();
         let max_cpu = self.cpu_seconds() - cpu_before + CPU_RESOLUTION_SECONDS;
         let report = kperf.json("report.json");
         let context = format!("{}\n{}", self.namespace, output.text());
+        // A server that lacks CPU time cannot keep up with the rate, which changes no total.
+        let is_late = report["answer"]["outcome"] == "no-answer"
+            && finding(&report, "self-check/rate-missed").is_some();
+        assert!(output.code == Some(0) || is_late, "{context}");
 
-        let writes = self.audited_writes();
+        let writes = audit.update().to_vec();
         assert_eq!(writes.iter().sum::<usize>(), WRITES, "{context}");
         assert_eq!(report["overall"]["failed"], 0, "{context}");
         let patches = [("verb", "PATCH"), ("resource", "configmaps")];
@@ -129,8 +138,7 @@ impl<'a> Row<'a> {
             "watchers": WATCHERS, "resourceVersion": resource_version,
         });
         let requests = json!([{"shares": 1, "patch": patch}, {"shares": 1, "plugin": "watch", "config": watch}]);
-        let spec =
-            json!({"rate": 60, "total": WRITES + WATCHERS, "client": 100, "requests": requests});
+        let spec = json!({"rate": 60, "total": WRITES + WATCHERS, "client": WRITERS + WATCHERS, "requests": requests});
         kperf.write(
             "load.yaml",
             &json!({"version": 1, "specs": [spec]}).to_string(),
@@ -151,16 +159,16 @@ impl<'a> Row<'a> {
     }
 
     /// The CPU time of a period after the first write and before the last, which every correct measurement includes.
-    fn cpu_during_writes(&self, process: &mut ChildProcess) -> f64 {
-        let mut samples = Vec::new();
+    fn cpu_during_writes(&self, process: &mut ChildProcess, audit: &mut WriteCounter) -> f64 {
+        let (mut samples, mut before) = (Vec::new(), 0);
         process.wait_until("all writes are in the audit logs", || {
-            let before: usize = self.audited_writes().iter().sum();
             let cpu = self.cpu_seconds();
-            let after: usize = self.audited_writes().iter().sum();
+            let after: usize = audit.update().iter().sum();
             if after >= WRITES {
                 return Ok(());
             }
             samples.extend((before > 0).then_some(cpu));
+            before = after;
             Err(format!("{after} writes"))
         });
         samples
@@ -172,16 +180,33 @@ impl<'a> Row<'a> {
     fn cpu_seconds(&self) -> f64 {
         self.plane.cpu_seconds().unwrap()
     }
+}
 
-    /// The number of the load's writes on each server.
-    fn audited_writes(&self) -> Vec<usize> {
-        let object_path = format!("/namespaces/{}/configmaps/", self.namespace);
+/// Counts the writes of a row in the audit logs.
+struct WriteCounter {
+    logs: Vec<LogTail>,
+    object_path: String,
+    counts: Vec<usize>,
+}
+
+impl WriteCounter {
+    fn new(row: &Row<'_>) -> Self {
+        let logs = Vec::from_iter(row.plane.audit_log_paths().map(LogTail::new));
+        Self {
+            counts: vec![0; logs.len()],
+            logs,
+            object_path: format!("/namespaces/{}/configmaps/", row.namespace),
+        }
+    }
+
+    /// Returns the number of writes on each server so far.
+    fn update(&mut self) -> &[usize] {
         let is_write =
-            |line: &&str| line.contains(&object_path) && line.contains(r#""verb":"patch""#);
-        let logs = self.plane.audit_logs().unwrap();
-        logs.iter()
-            .map(|log| log.lines().filter(is_write).count())
-            .collect()
+            |line: &&str| line.contains(&self.object_path) && line.contains(r#""verb":"patch""#);
+        for (log, count) in self.logs.iter_mut().zip(&mut self.counts) {
+            *count += log.read_new_lines().lines().filter(is_write).count();
+        }
+        &self.counts
     }
 }
 

@@ -5,9 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kperf_control_plane::{ControlPlane, Options};
-use kperf_tests::{eventually, kperf};
-use serde_json::{Value, json};
+use kperf_control_plane::{ControlPlane, Options, Seed};
+use kperf_tests::kperf;
+use serde_json::Value;
 
 use super::{counter, error_counts, path_str, run_args};
 
@@ -30,12 +30,14 @@ fn assert_all_arrivals_counted(report: &Value, arrivals: u64) {
 #[ignore = "needs a control plane"]
 fn every_scheduled_request_is_counted_across_api_server_restart() {
     const RATE: u64 = 50;
-    const DURATION: Duration = Duration::from_secs(25);
     let kperf = kperf!();
     let options = Options::api_server().dedicated();
+    let started = Instant::now();
     let mut plane = ControlPlane::start(options).unwrap();
+    // The load must outlast the restart, which takes about as long as the first start.
+    let duration = Duration::from_secs((2 * started.elapsed().as_secs()).max(25));
     let kubeconfig = plane.kubeconfig();
-    let flags = format!("--rate {RATE} --duration {DURATION:?} --conns 2 --client 8");
+    let flags = format!("--rate {RATE} --duration {duration:?} --conns 2 --client 8");
     let mut load = kperf.start_load(&run_args(
         "quorum_list version=v1 resource=namespaces",
         &["--kubeconfig", path_str(&kubeconfig)],
@@ -48,11 +50,11 @@ fn every_scheduled_request_is_counted_across_api_server_restart() {
     let downtime = killed_at.elapsed();
     let _ = load.wait().assert_exit_code(3);
     let report = kperf.json("r.json");
-    assert_all_arrivals_counted(&report, RATE * DURATION.as_secs());
+    assert_all_arrivals_counted(&report, RATE * duration.as_secs());
     assert!(overall_count(&report, "failed") > 0, "{report:#}");
     // The load runs before and after the outage. At least half of the requests scheduled while the server was up must
     // succeed.
-    let uptime = DURATION.saturating_sub(downtime);
+    let uptime = duration.saturating_sub(downtime);
     assert!(
         overall_count(&report, "succeeded") >= RATE * uptime.as_secs() / 2,
         "down for {downtime:?}: {report:#}"
@@ -71,21 +73,18 @@ fn every_scheduled_request_is_counted_across_api_server_restart() {
 #[ignore = "needs a control plane"]
 fn paused_etcd_increases_max_latency() {
     let kperf = kperf!();
-    let options = Options::api_server().dedicated();
-    let plane = ControlPlane::start(options).unwrap();
-    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cm-0"}});
-    let configmaps = "/api/v1/namespaces/default/configmaps";
-    let client = plane.client().unwrap();
-    // The server creates the `default` namespace shortly after it becomes ready.
-    eventually("the ConfigMap is created", || {
-        let response = client.post(configmaps, &object).unwrap();
-        (response.status == 201).then_some(()).ok_or(response.text)
-    });
+    // After the pause, concurrent writes of a single object would conflict, and the server would keep retrying them.
+    let seed = Seed {
+        namespaces: 1,
+        configmaps: 100,
+        ..Seed::default()
+    };
+    let plane = ControlPlane::start(Options::api_server().dedicated().seed(seed)).unwrap();
     let kubeconfig = plane.kubeconfig();
     let mut load = kperf.start_load(&run_args(
-        "put version=v1 resource=configmaps namespace=default name=cm keySpaceSize=1 payloadSize=16",
+        "put version=v1 resource=configmaps namespace=ns-0 name=cm keySpaceSize=100 payloadSize=16",
         &["--kubeconfig", path_str(&kubeconfig)],
-        "--rate 20 --duration 8s --conns 2 --client 160 --yes",
+        "--rate 20 --total 160 --conns 2 --client 160 --yes",
     ));
     plane.pause_etcd().unwrap();
     thread::sleep(Duration::from_secs(2));

@@ -118,7 +118,11 @@ fn watch_list_and_log_requests_see_deployment_pods() {
         .unwrap();
 
     let kubeconfig = plane.kubeconfig();
-    let target = ["--kubeconfig", path_str(&kubeconfig)];
+    let target = [
+        "--server-metrics=off",
+        "--kubeconfig",
+        path_str(&kubeconfig),
+    ];
     // A watch delivers one event per pod, plus one event that marks the end of the initial list.
     let count_watched = |field: &str| {
         let generator = format!(

@@ -14,10 +14,10 @@ const KUBELETS: &str =
     "run --plugin kubelets --set nodes=1 --set startSeconds=1 --shards 1 --client 20";
 const POD_STARTUP: &str =
     "run --plugin pod_startup_latency --set workload.pods=2 --set threshold=10m";
-const POD_SEARCH: &str = "search examples/search/pod.yaml --from 10 --to 10 --step 1s --threshold 'pod_startup p50 < 5s'";
-/// Limits a search to one rate. A higher threshold would lengthen the step.
-const ONE_STEP: &str =
-    "--from 20 --to 20 --step 1s --client 10 --conns 1 --threshold 'response p50 < 1m'";
+/// The first step always runs. On a busy machine it may fail, and the timeout then ends the bisection.
+const POD_SEARCH: &str = "search examples/search/pod.yaml --from 10 --to 10 --step 1s --timeout 24s --threshold 'pod_startup p50 < 5s'";
+/// Limits a search to one rate. Without the timeout, the threshold would lengthen the step from 3 s to a minute.
+const ONE_STEP: &str = "--from 20 --to 20 --step 1s --timeout 24s --client 10 --conns 1 --threshold 'response p50 < 1m'";
 
 /// Calls `run` for all commands concurrently.
 fn concurrently(commands: &[&str], run: impl Fn(&str) + Sync) {

@@ -13,6 +13,9 @@ use ureq::{
 
 use crate::kubeconfig;
 
+/// The API server's own default. A server on a busy machine may need many seconds.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// An API server client with the credentials of one user.
 pub struct Client {
     agent: Agent,
@@ -88,7 +91,7 @@ impl Client {
         let agent = Agent::config_builder()
             .http_status_as_error(false)
             .proxy(None)
-            .timeout_global(Some(Duration::from_secs(15)))
+            .timeout_global(Some(REQUEST_TIMEOUT))
             .tls_config(tls.build())
             .build()
             .new_agent();

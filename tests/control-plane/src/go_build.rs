@@ -17,7 +17,7 @@ use crate::{Component, Programs, binary_cache::Cache};
 
 /// The linker strips debug information anyway. Not generating it saves 10% of the build time.
 const OPTIMISED: &str = "-gcflags=all=-dwarf=false";
-/// The flags of `tests/nodes/fixture/install`, so that Go's cache already has the standard library.
+/// kwok's flags in `tests/nodes/fixture/install`, so that Go's cache already has the standard library.
 const UNOPTIMISED: &str = "-gcflags=all=-N -l -dwarf=false";
 const STRIP_SYMBOLS: &str = "-s -w";
 

@@ -147,9 +147,14 @@ impl HaControlPlane {
     }
 
     /// The audit log of each API server, with one line for each completed request of [`Self::USER`].
+    pub fn audit_log_paths(&self) -> impl Iterator<Item = PathBuf> {
+        (0..self.ports.len()).map(|index| audit_log_path(&self.directory, index))
+    }
+
+    /// The contents of [`Self::audit_log_paths`].
     pub fn audit_logs(&self) -> anyhow::Result<Vec<String>> {
-        (0..self.ports.len())
-            .map(|index| Ok(fs::read_to_string(audit_log_path(&self.directory, index))?))
+        self.audit_log_paths()
+            .map(|path| Ok(fs::read_to_string(path)?))
             .collect()
     }
 

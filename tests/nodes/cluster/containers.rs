@@ -6,9 +6,10 @@ use std::{
     process::{Command, Stdio},
 };
 
-use kperf_tests::{ChildProcess, eventually};
+use kperf_tests::ChildProcess;
 
 use super::Cluster;
+use crate::polling::eventually;
 
 /// The running container of a pod with one container.
 pub(crate) struct Container {

@@ -6,6 +6,7 @@ use std::{
     os::unix::{fs::MetadataExt as _, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{self, Child, Command, Stdio},
+    sync::Mutex,
 };
 
 use anyhow::Context as _;
@@ -20,11 +21,16 @@ const DEFAULT_PROGRAMS: &str = "target/kubernetes/bin";
 
 /// A running cluster. Its supervisor removes it when this value is dropped or the test process ends.
 pub(super) struct Fixture {
-    _supervisor: Child,
+    supervisor: Mutex<Child>,
     network_namespace: File,
 }
 
 impl Fixture {
+    /// Closes the supervisor's stdin, and waits until it has removed the cluster.
+    pub(super) fn stop(&self) {
+        self.supervisor.lock().unwrap().wait().ok();
+    }
+
     pub(super) fn enter_network_namespace(&self) {
         setns(&self.network_namespace, CloneFlags::CLONE_NEWNET)
             .expect("cannot enter the cluster's network namespace");
@@ -65,7 +71,7 @@ fn connect(
         audit_log: Some(launcher.state.join("control/log/audit.log")),
         scratch_dir,
         fixture: Some(Fixture {
-            _supervisor: supervisor,
+            supervisor: Mutex::new(supervisor),
             network_namespace: File::open(Path::new("/run/netns").join(&launcher.name))?,
         }),
     })
@@ -133,10 +139,12 @@ impl Launcher {
 
 #[cfg(test)]
 mod tests {
-    use kperf_tests::eventually;
 
     use super::*;
-    use crate::cluster::{restricted, run};
+    use crate::{
+        cluster::{restricted, run},
+        polling::eventually,
+    };
 
     /// Stops during the start, which is the harder case for `down` and takes only seconds.
     #[test]

@@ -1,14 +1,13 @@
 //! The images on every node.
 //!
 //! The two product images have the content of the release's Containerfile, but are built without a container tool or a
-//! registry. The fixture provides equivalents of the public images, which an existing cluster pulls instead.
+//! registry, and have fewer precompiled plugins. The fixture provides equivalents of the public images, which an
+//! existing cluster pulls instead.
 
 use std::{
-    collections::BTreeMap,
     env,
-    fs::{self, File, Permissions},
-    io,
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
+    fs::{self, File},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -38,6 +37,15 @@ const PRECOMPILED_PATH: &str = "/usr/local/lib/kperf-host";
 const CA_BUNDLE_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// Without it, the dynamic loader misses libraries outside its default directories, such as those of another GCC.
 const LIBRARY_CACHE_PATH: &str = "/etc/ld.so.cache";
+/// The built-in plugins that the tests run in pods, one for each component. A pod compiles any other plugin on first use.
+const POD_PLUGINS: [&str; 6] = [
+    "iperf3_tcp",
+    "json",
+    "pod_startup_latency",
+    "qperf_tcp",
+    "request",
+    "stale_get",
+];
 const USER_ID: u32 = 65532;
 const WORKER_TOOLS: [&str; 2] = ["iperf3", "qperf"];
 /// The worker image inherits this variable from Debian's image.
@@ -71,7 +79,7 @@ pub(super) fn archive() -> anyhow::Result<PathBuf> {
         let staging = cache.join("staging");
         fs::remove_dir_all(&staging).ok();
         // Another process may still be reading the previous archive.
-        fs::rename(build(&staging, &cache.join("precompiled"))?, &archive)?;
+        fs::rename(build(&staging)?, &archive)?;
         fs::remove_dir_all(&staging)?;
         fs::write(&stamp, version)?;
     }
@@ -79,14 +87,11 @@ pub(super) fn archive() -> anyhow::Result<PathBuf> {
 }
 
 /// Builds the archive in the new directory `staging`, and returns its path.
-fn build(staging: &Path, code_cache: &Path) -> anyhow::Result<PathBuf> {
+fn build(staging: &Path) -> anyhow::Result<PathBuf> {
     let [base, tools, nuttcp, home, images] =
         ["base", "tools", "nuttcp", "home", "images"].map(|name| staging.join(name));
     install_program(binary_under_test(), &base, BINARY_PATH)?;
-    for entry in precompile(code_cache, &staging.join("probe"))? {
-        let destination = format!("{PRECOMPILED_PATH}/{entry}");
-        install_file(&code_cache.join(entry), &base, &destination)?;
-    }
+    install_precompiled_plugins(&staging.join("precompiled"), &base)?;
     for path in [CA_BUNDLE_PATH, LIBRARY_CACHE_PATH] {
         if Path::new(path).exists() {
             install_file(Path::new(path), &base, path)?;
@@ -172,51 +177,20 @@ fn install_tool(tool: &str, root: &Path) -> anyhow::Result<()> {
     install_program(&program, root, &format!("/usr/bin/{tool}"))
 }
 
-/// Compiles the built-in plugins that are missing from `code_cache`, and returns the file names of all their entries.
-///
-/// An entry is named after the digest of the plugin's code and a hash of the compiler and its settings, so it stays
-/// valid when the host is rebuilt. Compiling two plugins into the new directory `probe` reveals the current hashes.
-fn precompile(code_cache: &Path, probe: &Path) -> anyhow::Result<Vec<String>> {
-    let compile = |plugins: &[&str], output: &Path| {
-        run(Command::new(binary_under_test())
-            .args(["plugin", "compile", "--output"])
-            .arg(output)
-            .args(plugins)
-            .env("KPERF_CACHE_DIR", "")
-            .env("KPERF_PLUGIN_DIR", ""))
-    };
-    // Generators use the optimising compiler, and all other plugins the baseline compiler.
-    compile(&["stale_get", "json"], probe)?;
-    let probe_entries = file_names(probe)?;
-    let compilers: Vec<&str> = probe_entries
-        .iter()
-        .filter_map(|entry| Some(entry.split_once('-')?.1))
-        .collect();
-
-    let mut missing = BTreeMap::new();
-    for plugin in kperf_plugins::all() {
-        let digest = kperf_runtime::inspect(plugin.name, &plugin.wasm())?.code_sha256;
-        missing.insert(digest, plugin.name);
+/// Compiles [`POD_PLUGINS`] into the new directory `output`, and copies their code below `root`.
+fn install_precompiled_plugins(output: &Path, root: &Path) -> anyhow::Result<()> {
+    run(Command::new(binary_under_test())
+        .args(["plugin", "compile", "--output"])
+        .arg(output)
+        .args(POD_PLUGINS)
+        .env("KPERF_CACHE_DIR", "")
+        .env("KPERF_PLUGIN_DIR", ""))?;
+    for entry in fs::read_dir(output)? {
+        let entry = entry?;
+        let destination = format!("{PRECOMPILED_PATH}/{}", entry.file_name().display());
+        install_file(&entry.path(), root, &destination)?;
     }
-    fs::create_dir_all(code_cache)?;
-    fs::set_permissions(code_cache, Permissions::from_mode(0o755))?;
-    for entry in file_names(code_cache)? {
-        let (digest, compiler) = entry.split_once('-').unwrap_or_default();
-        let is_current = compilers.contains(&compiler) && missing.remove(digest).is_some();
-        if !is_current {
-            fs::remove_file(code_cache.join(entry))?;
-        }
-    }
-    if !missing.is_empty() {
-        compile(&missing.into_values().collect::<Vec<_>>(), code_cache)?;
-    }
-    Ok(file_names(code_cache)?)
-}
-
-fn file_names(directory: &Path) -> io::Result<Vec<String>> {
-    fs::read_dir(directory)?
-        .map(|entry| Ok(entry?.file_name().display().to_string()))
-        .collect()
+    Ok(())
 }
 
 #[cfg(test)]

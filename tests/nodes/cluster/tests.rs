@@ -1,9 +1,9 @@
 //! Checks the properties of the clusters that the other tests rely on.
 
-use kperf_tests::eventually;
 use serde_json::json;
 
 use super::{Cluster, existing::detect_level, images, restricted, under_both_policies};
+use crate::polling::eventually;
 
 under_both_policies!(cluster_enforces_its_pod_security_default);
 fn cluster_enforces_its_pod_security_default(cluster: &Cluster) {

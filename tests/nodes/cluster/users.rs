@@ -2,10 +2,10 @@
 
 use std::{fs::File, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
 
-use kperf_tests::eventually;
 use serde_json::{Value, json};
 
 use super::Cluster;
+use crate::polling::eventually;
 
 const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 const ACCOUNT_NAMESPACE: &str = "default";

@@ -7,7 +7,10 @@ use kperf_tests::{
 use serde_json::{Value, json};
 
 use super::{CANCELLED, DONE, FAILED, IPERF3, Launch, results_with_status};
-use crate::cluster::{self, containers::Container};
+use crate::{
+    cluster::{self, containers::Container},
+    polling::with_backoff,
+};
 
 /// The run has far more samples than the test needs, so it cannot end before the interruption.
 #[test]
@@ -65,27 +68,34 @@ fn assert_orchestrator_resumes(launch: &Launch<'_>, launcher: &mut ChildProcess)
 /// Every task needs both workers, so a further sample shows that the worker has registered again.
 fn assert_worker_registers_again(launch: &Launch<'_>, launcher: &mut ChildProcess) {
     crash(launch, launcher, "kperf-worker-1");
-    launcher.wait_until("a task starts and succeeds after the crash", || {
-        let log = launch.orchestrator_log();
-        let is_measured = log
-            .split_once("worker kperf-worker-1 disconnected")
-            .and_then(|(_, rest)| rest.split_once("/120]"))
-            .is_some_and(|(_, rest)| rest.contains("bit/s"));
-        is_measured.then_some(()).ok_or(log)
-    });
+    launcher.wait_until(
+        "a task starts and succeeds after the crash",
+        with_backoff(|| {
+            let log = launch.orchestrator_log();
+            let is_measured = log
+                .split_once("worker kperf-worker-1 disconnected")
+                .and_then(|(_, rest)| rest.split_once("/120]"))
+                .is_some_and(|(_, rest)| rest.contains("bit/s"));
+            is_measured.then_some(()).ok_or(log)
+        }),
+    );
 }
 
 /// Kills the container of a pod, and waits until the kubelet has restarted it.
 fn crash(launch: &Launch<'_>, launcher: &mut ChildProcess, pod: &str) {
     let path = launch.path(&format!("pods/{pod}"));
     Container::find(launch.cluster, &path).kill();
-    launcher.wait_until("the container has restarted", || {
-        let status = &launch.cluster.get(&path)["status"]["containerStatuses"][0];
-        let has_restarted = status["restartCount"] == 1 && status["state"]["running"].is_object();
-        has_restarted
-            .then_some(())
-            .ok_or_else(|| status.to_string())
-    });
+    launcher.wait_until(
+        "the container has restarted",
+        with_backoff(|| {
+            let status = &launch.cluster.get(&path)["status"]["containerStatuses"][0];
+            let has_restarted =
+                status["restartCount"] == 1 && status["state"]["running"].is_object();
+            has_restarted
+                .then_some(())
+                .ok_or_else(|| status.to_string())
+        }),
+    );
 }
 
 /// The worker has about 25 s to terminate before its last task would start. After that, only the eight tasks between the

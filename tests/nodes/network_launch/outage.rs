@@ -7,11 +7,10 @@ use std::{
     thread,
 };
 
-use kperf_tests::eventually;
 use serde_json::{Value, json};
 
 use super::{DONE, Launch, assert_no_secrets, results_with_status};
-use crate::{cluster, shell};
+use crate::{cluster, polling::eventually, shell};
 
 /// A TCP proxy between the launcher and the API server that can simulate an outage.
 struct TcpProxy {

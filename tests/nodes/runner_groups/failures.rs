@@ -2,11 +2,14 @@
 
 use std::time::{Duration, SystemTime};
 
-use kperf_tests::{eventually, kperf, report_assertions::finding};
+use kperf_tests::{kperf, report_assertions::finding};
 use serde_json::{Value, json};
 
 use super::Groups;
-use crate::cluster::{self, containers::Container};
+use crate::{
+    cluster::{self, containers::Container},
+    polling::eventually,
+};
 
 /// Creates a ResourceQuota, and waits until the admission plugin can enforce it.
 fn create_quota(groups: &Groups<'_>, hard: &Value) {

@@ -64,7 +64,9 @@ fn flags_and_commands_of_other_tools_get_a_hint() {
         ("run load.yaml --sim -c 10", "'--client N'"),
         ("run load.yaml --sim -c10", "'--conns N'"),
         ("run load.yaml --sim -n 10", "'--total N'"),
-        ("run load.yaml --sim -n default", "'--set namespace=NAME'"),
+        ("run load.yaml --sim -n Shop", "a namespace name has"),
+        ("search load.yaml --sim -n Shop", "a namespace name has"),
+        ("run load.yaml --sim -A", "'--set namespace=NAME'"),
         ("run load.yaml --sim -z 10s", "'--duration TIME'"),
         ("run load.yaml --sim -q 10", "'--rate N'"),
         ("run load.yaml --sim -rate=10", "two dashes: '--rate'"),
@@ -112,6 +114,16 @@ fn usage_lines_have_no_unrelated_flags() {
         ("run load.yaml --sim --dry-run=client", "kperf-host run [OPTIONS] [FILE]...\n"),
         ("check --sim --rate 100", "kperf-host check [OPTIONS]\n"),
         ("plugin list --jsno", "kperf-host plugin list [OPTIONS]\n"),
+    ]);
+}
+
+#[test]
+#[rustfmt::skip]
+fn peak_memory_gets_a_hint() {
+    let hint = r#"server_memory{when="max"}"#;
+    assert_rejected(&with_files(), 2, &[
+        ("run load.yaml --sim --threshold 'server_memory max < 1GiB'", hint),
+        ("run load.yaml --sim --repeat 2 --column 'server_memory max'", hint),
     ]);
 }
 
@@ -362,9 +374,9 @@ fn errors_for_unknown_keys_know_the_common_keys() {
     kperf.write("scenario.yaml", "zzzzzz: 1\n");
     kperf.write("group.yaml", &format!("count: 1\nzzzzzz: 1\nloadProfile: {load}"));
     assert_rejected(&kperf, 2, &[
-        ("validate unknown.yaml", "experiment, failed, file, grants, idle, lifetime, manifest, metrics, milestones, observe, observedGeneration, operator,"),
+        ("validate unknown.yaml", "experiment, failed, file, gone, grants, idle, lifetime, manifest, metrics, milestones, observe, observedGeneration, operator,"),
         ("validate misspelt.yaml", "did you mean `thresholds`?"),
-        ("validate nested.yaml", "expected one of child, condition, equals, field"),
+        ("validate nested.yaml", "expected one of absent, allOf, anyOf, child, condition, equals, field"),
         // Without `x-common-keys`, a file has only two of them.
         ("run --plugin read_update --config scenario.yaml --sim", "duration, grants, rate,"),
         ("run --plugin read_update --config scenario.yaml --sim", "runners, thresholds, total"),

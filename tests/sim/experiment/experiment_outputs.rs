@@ -107,7 +107,8 @@ fn outputs_agree_on_cells_and_problems() {
                 "12.0 ms ±3%",
                 "+20% FAIL",
                 "The tolerance is 5% for latency.",
-                "≥ 5.00 s [1,2,3,4]",
+                "1 [1,2,3,4]",
+                "≥ 5.00 s",
                 "invalid (1 of 4 runs): planted",
                 "missing (1 of 4 runs)",
                 "A single run has no confidence interval",
@@ -269,6 +270,57 @@ fn command_shows_the_accounts_of_allow_token() {
         &["ns/token=https://localhost:1", "ns/b=https://localhost:2"],
     );
     assert!(!markdown.contains("hidden"), "{markdown}");
+}
+
+#[test]
+fn command_keeps_numbers_with_units_unless_they_are_secrets() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", "version: 1
+variables: {delay: 1s, memory: 1Mi, tenant: a, code: a, pin: a, password: a}
+setup: [{manifest: {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {pin: $pin}}}]
+specs:
+  - total: 1
+    requests: [{request: {path: /version, headers: {a: $delay, b: $memory, c: $tenant, d: $code, e: $password, f: 7m30s}}}]");
+    let command = "run p.yaml --sim --repeat 2 --column run_duration --set delay=150ms --set memory=64Mi \
+                   --set tenant=4711abc --set code=04711 --set pin=4711s --set password=4711m";
+    let [_, markdown, html, ..] = export(&kperf, command, 0);
+    for text in [&markdown, &html] {
+        assert_contains(text, &["--set delay=150ms --set memory=64Mi"]);
+        for name in ["tenant", "code", "pin", "password"] {
+            assert_contains(text, &[&format!("{name}=[redacted]")]);
+        }
+    }
+    assert_contains(&html, &["delay: 1s", "f: 7m30s"]);
+}
+
+#[test]
+fn few_variants_are_side_by_side_and_remarks_appear_once() {
+    let mut table = table();
+    table["factors"].as_array_mut().unwrap().pop();
+    table["rows"].as_array_mut().unwrap().truncate(2);
+    table["rows"][0]["runs"][0] = json!({"report": "run.json", "status": "failed"});
+    table["columns"] = json!(vec![&table["columns"][0]; 10]);
+    table["columns"][0]["title"] = json!("a metric with a title that is longer than its column");
+    for row in table["rows"].as_array_mut().unwrap() {
+        row["levels"].as_array_mut().unwrap().pop();
+        row["cells"][0]["interval"] = json!({"low": 0.001, "high": 0.1});
+        row["cells"] = json!(vec![&row["cells"][0]; 10]);
+        // The widest notation of an interval.
+        row["cells"][9]["interval"] = json!({"low": 0.005, "high": 0.025});
+    }
+    let [terminal, markdown, html, ..] = render(&table);
+    for (text, row_end) in [(&terminal, "\n"), (&markdown, "\n"), (&html, "</tr>")] {
+        let has_both = |row: &&str| row.contains("10.0 ms ±?") && row.contains("12.0 ms ±?");
+        let (results, _) = text.split_once("n counts").unwrap();
+        assert_eq!(results.split(row_end).filter(has_both).count(), 9, "{text}");
+        // The marker of the variant, and the footnote.
+        assert_eq!(results.matches("[1]").count(), 2, "{text}");
+        assert_eq!(text.matches("too few").count(), 1, "{text}");
+    }
+    assert!(
+        terminal.lines().all(|line| line.chars().count() <= 80),
+        "{terminal}"
+    );
 }
 
 #[test]

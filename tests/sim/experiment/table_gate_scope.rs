@@ -104,7 +104,7 @@ fn table_shows_a_regression_without_a_default_column() {
     let output = kperf.run(&["report", "runs", "--by=x", BASELINE, "--tolerance=10%"]);
     let text = output.assert_exit_code(3).text();
     assert!(
-        text.contains("job_completion p50 a 5 100 ms") && text.contains("3.0× higher FAIL"),
+        text.contains("job_completion p50 100 ms 300 ms 3.0× higher FAIL"),
         "{text}"
     );
 }

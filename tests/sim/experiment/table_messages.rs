@@ -172,6 +172,28 @@ fn failure_of_a_benchmark_is_listed_once() {
 }
 
 #[test]
+fn conclusion_names_the_variants_that_failed_and_passed() {
+    let kperf = write_runs(&["a", "b", "c", "d"], |index, noise| {
+        let mut report = load(20.0 * noise);
+        if index == 0 {
+            report["thresholds"] = json!([{
+                "expression": "response p50 < 1ms", "measured": 0.02, "limit": 0.001, "unit": "seconds", "passed": false,
+            }]);
+            report["answer"] = json!(Answer::new(Outcome::Failed, "planted"));
+        } else if index == 3 {
+            report["answer"] = json!(Answer::new(Outcome::Inconclusive, "planted"));
+        }
+        report
+    });
+    tabulate(&kperf, &[], 3);
+    assert_eq!(
+        kperf.json("runs/table.json")["answer"]["message"],
+        "x=a failed in 5 of 5 runs (threshold `response p50 < 1ms`); x=b and x=c passed all thresholds; \
+         x=d had runs without a conclusive result"
+    );
+}
+
+#[test]
 fn kubeconfig_of_the_simulator_is_no_run_condition() {
     for is_simulated in [true, false] {
         let kperf = write_runs(&["a", "b"], |index, noise| {
@@ -213,7 +235,11 @@ fn interval_that_says_nothing_is_too_few_runs() {
     for flags in [&[][..], &["--output=markdown"], &["--output=html"]] {
         let text = kperf.run(&[&table, flags].concat()).text();
         // Both values, and the change.
-        assert!(text.matches("(too few runs)").count() >= 3, "{text}");
+        assert!(
+            text.matches(" ms ±?").count() >= 2 && text.contains("(±?)"),
+            "{text}"
+        );
+        assert!(text.contains("means too few runs"), "{text}");
         assert!(
             text.contains("too few runs to estimate the change"),
             "{text}"
@@ -287,14 +313,17 @@ fn round_trip_explains_no_insignificant_change() {
 
 #[test]
 fn many_metrics_share_one_table() {
-    let kperf = write_runs(&["a", "b"], |index, noise| {
-        load([2.0, 102.0][index] * noise)
-    });
     let columns = Vec::from_iter((1..=6).map(|n| format!("--column=response p50 as latency {n}")));
     let mut arguments = vec!["report", "runs", "--by=x"];
     arguments.extend(columns.iter().map(String::as_str));
-    let summary = kperf.run(&arguments).stdout;
-    let (table, _) = summary.split_once("n counts").unwrap();
-    assert_eq!(table.matches("change").count(), 1, "{table}");
-    assert_eq!(table.matches("51× higher").count(), 6, "{table}");
+    // Three variants do not fit side by side.
+    for levels in [&["a", "b"][..], &["a", "b", "c"]] {
+        let kperf = write_runs(levels, |index, noise| {
+            load([2.0, 102.0, 2.0][index] * noise)
+        });
+        let summary = kperf.run(&arguments).stdout;
+        let (table, _) = summary.split_once("n counts").unwrap();
+        assert_eq!(table.matches("change").count(), 1, "{table}");
+        assert_eq!(table.matches("51× higher").count(), 6, "{table}");
+    }
 }

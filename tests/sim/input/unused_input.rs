@@ -390,17 +390,19 @@ manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a-$index}}
 ready: {field: /metadata/uid}
 thresholds: [update_to_reconciled p99 < 1s, controller_peak_memory < 1GiB]
 ";
-    let measured = "update: {data: {a: b}}\nmetrics: {url: 'http://127.0.0.1:1/metrics'}";
-    for (keys, expected) in [
-        ("", &["key `update`", "key `metrics`"][..]),
-        (measured, &[]),
-    ] {
-        kperf.write("operator.yaml", &format!("{operator}{keys}"));
-        assert_warnings(
-            &warnings(&kperf, "run operator.yaml --dry-run", 0),
-            expected,
-        );
+    kperf.write("operator.yaml", operator);
+    let expected = ["key `update`", "key `metrics`"];
+    for command in ["validate operator.yaml", "run operator.yaml --sim"] {
+        let arguments = Vec::from_iter(command.split(' '));
+        let output = kperf.run(&arguments).assert_exit_code(2);
+        output.assert_stderr_contains(&expected);
     }
+    let lenient = warnings(&kperf, "run operator.yaml --dry-run --lenient", 0);
+    assert_warnings(&lenient, &expected);
+
+    let measured = "update: {data: {a: b}}\nmetrics: {url: 'http://127.0.0.1:1/metrics'}";
+    kperf.write("operator.yaml", &format!("{operator}{measured}"));
+    assert_warnings(&warnings(&kperf, "run operator.yaml --dry-run", 0), &[]);
 
     let output = kperf.run(&[
         "validate",
@@ -410,11 +412,10 @@ thresholds: [update_to_reconciled p99 < 1s, controller_peak_memory < 1GiB]
         "json",
     ]);
     let results: Value = serde_json::from_str(&output.assert_exit_code(2).stdout).unwrap();
-    let error = results[0]["errors"][1]["message"].as_str().unwrap();
-    assert!(
-        error.contains("timeout: expected a positive duration"),
-        "{error}"
-    );
+    let error = &results[0]["errors"][0];
+    assert_eq!(error["key"], "timeout");
+    let message = error["message"].as_str().unwrap();
+    assert!(message.contains("expected a positive duration"), "{error}");
 }
 
 #[test]

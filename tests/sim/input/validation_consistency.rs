@@ -126,3 +126,80 @@ fn search_rejects_an_invalid_profile_in_a_dry_run() {
     let search = ["search", "profile.yaml", "--sim", "--dry-run"];
     assert_rejected(&kperf, &search, "name");
 }
+
+const OPERATOR: &str = "\
+operator: test
+manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: a-$index}}
+ready: {field: /metadata/uid}
+";
+const GROWTH: &str = r#"component_growth{component="controller",of="files"} < 20"#;
+
+#[test]
+fn error_of_a_plugin_is_one_line_with_its_place() {
+    let kperf = kperf!();
+    let operator = OPERATOR.replace("/metadata/uid", ".status.phase");
+    kperf.write("o.yaml", &operator);
+    write_incident(&kperf, "/loads/0/client", json!(-1));
+    kperf.write("jobs.yml", "jobs: [{name: a, churnConfig: {cycle: 2}}]");
+    for (file, start, cause) in [
+        ("o.yaml", "o.yaml:3:9: ready.field: ", "a JSON pointer"),
+        ("incident.yaml", "incident.yaml:1:", "loads[0]"),
+        ("jobs.yml", "jobs.yml: ", "unknown field `cycle`"),
+    ] {
+        let text = kperf.run(&["validate", file]).assert_exit_code(2).text();
+        assert_eq!(text.trim().lines().count(), 1, "{text}");
+        assert!(
+            text.trim().starts_with(&format!("error: {start}")),
+            "{text}"
+        );
+        assert!(text.contains(cause), "{text}");
+    }
+
+    let output = kperf.run(&["validate", "o.yaml", "--output=json"]);
+    let results: Value = serde_json::from_str(&output.assert_exit_code(2).stdout).unwrap();
+    let errors = results[0]["errors"].as_array().unwrap().iter();
+    let places = errors.map(|error| json!([error["line"], error["key"]]));
+    assert_eq!(places.collect::<Value>(), json!([[3, "ready.field"]]));
+}
+
+#[test]
+fn threshold_that_can_never_pass_is_rejected_by_every_command() {
+    let kperf = kperf!();
+    let with = |file: &str, threshold: &str| format!("{file}\nthresholds: ['{threshold}']");
+    let batch = format!("{OPERATOR}metrics: {{url: 'http://127.0.0.1:1/metrics'}}");
+    let load = "version: 1\nspecs: [{total: 1, requests: [{request: {path: /version}}]}]";
+    let mut incident = incident();
+    incident["thresholds"] = json!([GROWTH]);
+    let restart = with(OPERATOR, "restart_to_served < 5s");
+    for (file, expected) in [
+        (
+            format!("{restart}\nexperiment: {{repeat: 2}}"),
+            "`restartAt`",
+        ),
+        (restart, "`restartAt`"),
+        (with(&batch, GROWTH), "only with the key `lifetime`"),
+        (with(load, GROWTH), "an operator file with `lifetime`"),
+        (incident.to_string(), "an operator file with `lifetime`"),
+    ] {
+        kperf.write("f.yaml", &file);
+        assert_rejected(&kperf, &["validate", "f.yaml"], expected);
+        assert_rejected(&kperf, &["run", "f.yaml", "--sim", "--dry-run"], expected);
+        assert_rejected(&kperf, &["run", "f.yaml", "--sim"], expected);
+    }
+}
+
+#[test]
+fn validate_only_warns_if_a_flag_can_add_the_component() {
+    let kperf = kperf!();
+    let flow = format!("{OPERATOR}lifetime: 1s\nthresholds: ['{GROWTH}']");
+    kperf.write("o.yaml", &flow);
+    let expected = "add the key `metrics`, or pass --observe";
+    let validated = kperf.run(&["validate", "o.yaml"]).assert_exit_code(0);
+    validated.assert_stderr_contains(&[expected]);
+    assert_rejected(&kperf, &["run", "o.yaml", "--sim"], expected);
+
+    let observe = "--observe=controller=http://127.0.0.1:1/metrics";
+    let preview = kperf.run(&["run", "o.yaml", "--sim", "--dry-run", observe]);
+    let text = preview.assert_exit_code(0).text();
+    assert!(!text.contains(expected), "{text}");
+}

@@ -315,7 +315,7 @@ setup:
 manifest: {apiVersion: v1, kind: ConfigMap, metadata: {name: map-$index, labels: {v: $v}}}
 ready: {field: /metadata/labels/v, equals: $v}
 update: {data: {v: '1.10'}}
-updated: {field: /data/v, equals: 1.10}
+updated: [{anyOf: [{field: /data/v, equals: 1.10}]}, {anyOf: [{field: /metadata/labels/v, equals: $v}]}]
 ",
     );
     for (flags, exit_code) in [

@@ -1,7 +1,9 @@
 //! Components in the steps of a search, in operator files and in third-party benchmarks.
 
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
 use kperf_tests::{
-    kperf,
+    eventually, kperf,
     metrics_endpoint::MetricsEndpoint,
     plugin_build::scripted,
     report_assertions::{metric, metrics},
@@ -171,8 +173,16 @@ fn third_party_benchmark_observes_only_what_it_may_fetch() {
     let (plugin, endpoint) = (scripted("benchmark"), MetricsEndpoint::planted(0.1, 4096));
     let url = endpoint.url();
     let https_url = url.replace("http:", "https:");
+    let group_by = |labels: u8| {
+        let labels = Vec::from_iter((0..labels).map(|index| format!("label_{index}")));
+        json!({"metric": "workqueue_depth", "by": labels})
+    };
     let steps = [
         json!({"name": "x", "url": url}),
+        json!({"name": "x", "url": url, "groups": vec![group_by(8); 32], "costs": "work"}),
+        json!({"name": "x", "url": url, "groups": vec![group_by(1); 33]}),
+        json!({"name": "x", "url": url, "groups": [group_by(9)]}),
+        json!({"name": "x", "component": "apiserver", "costs": "work"}),
         json!({"name": "x", "url": format!("{url}?requested")}),
         json!({"name": "x", "url": url, "serviceAccount": "default/default"}),
         json!({"name": "x", "service": "default/metrics:80"}),
@@ -193,16 +203,64 @@ fn third_party_benchmark_observes_only_what_it_may_fetch() {
     ];
     let (text, _) = run(&command, &json!({"steps": steps}), 0);
     for (result, count) in [
-        ("OK 4096 bytes", 1),
-        ("ERR denied", 4),
+        ("OK 4096 bytes", 2),
+        ("ERR denied", 5),
         // The denied query did not become a secret.
         ("could not find the requested resource", 1),
         // With --sim, a missing grant is only reported.
         ("needs --grant 'get:services/proxy@default'", 1),
-        ("ERR invalid-config", 1),
+        ("ERR invalid-config", 3),
+        ("the limit is 32 groups with 8 labels each", 2),
     ] {
         assert_eq!(text.matches(result).count(), count, "{result}: {text}");
     }
+}
+
+#[test]
+fn groups_with_too_many_sums_are_rejected() {
+    let series = (0..5001).map(|index| format!("depth{{name=\"{index}\"}} 1\n"));
+    let body = String::from_iter(series);
+    let endpoint = MetricsEndpoint::start(move |_| body.clone());
+    let (plugin, url) = (scripted("benchmark"), endpoint.url());
+    let plugin = plugin.to_str().unwrap();
+    let command = ["run", "--plugin", plugin, "--allow-url", &url, "--config"];
+    let groups = json!([{"metric": "depth", "by": ["name"]}]);
+    let step = json!({"op": "observe", "component": {"name": "x", "url": url, "groups": groups}});
+    let (text, _) = run(&command, &json!({"steps": [step]}), 0);
+    let expected = "`groups` has 5001 sums, and the limit is 5000";
+    assert!(text.contains(expected), "{text}");
+}
+
+#[test]
+fn third_party_benchmark_cannot_pause_the_users_scrapes() {
+    let user_scrapes = AtomicUsize::new(0);
+    let endpoint = MetricsEndpoint::start(move |request| {
+        if request.path.ends_with("?plugin") {
+            // The plugin's scrape holds its idle period open.
+            let expected = user_scrapes.load(Relaxed) + 2;
+            eventually("further scrapes of the user's component", || {
+                let count = user_scrapes.load(Relaxed);
+                (count >= expected).then_some(()).ok_or(count.to_string())
+            });
+        } else {
+            user_scrapes.fetch_add(1, Relaxed);
+        }
+        "process_resident_memory_bytes 4096\nprocess_cpu_seconds_total 1\n".to_owned()
+    });
+    let (plugin, url) = (scripted("benchmark"), format!("{}?plugin", endpoint.url()));
+    let observe = format!("--observe=x={}", endpoint.url());
+    let command = [
+        "run",
+        "--plugin",
+        plugin.to_str().unwrap(),
+        &observe,
+        "--allow-url",
+        &url,
+        "--config",
+    ];
+    let step = json!({"op": "observe", "component": {"name": "y", "url": url, "costs": "idle"}});
+    let (text, _) = run(&command, &json!({"steps": [step]}), 0);
+    assert!(text.contains("OK 4096 bytes"), "{text}");
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn no_title_occurs_twice() {
 }
 
 #[test]
-fn setup_is_one_row() {
+fn setup_is_one_row_and_a_benchmark_lists_it_only_with_failures() {
     let mut report = stored(OPERATOR);
     let phases = report["phases"].as_array_mut().unwrap();
     phases.retain(|phase| phase["settings"]["setup"].is_null());
@@ -97,7 +97,14 @@ fn setup_is_one_row() {
         setup["name"] = json!(format!("objects {entry}"));
         phases.insert(0, setup.clone());
     }
-    let rows = [" setup 98 0 ", "| `setup` | 98 | 0 |", "<td>setup</td>"];
+    for (text, row) in render_all(&report)
+        .iter()
+        .zip([" setup 98", "`setup`", "<td>setup"])
+    {
+        assert!(!text.contains(row), "{text}");
+    }
+    report["phases"][0]["overall"]["failed"] = json!(1);
+    let rows = [" setup 98 1 ", "| `setup` | 98 | 1 |", "<td>setup</td>"];
     for (text, row) in render_all(&report).iter().zip(rows) {
         assert_eq!(text.matches(row).count(), 1, "{text}");
         assert!(!text.contains("objects 14"), "{text}");
@@ -147,6 +154,31 @@ fn search_step_shows_its_dropped_requests() {
         html.contains(">dropped<") && html.contains(">417</td>"),
         "{html}"
     );
+}
+
+#[test]
+fn search_shows_the_components_of_its_bounds_in_order() {
+    let mut report = stored("summary/search");
+    report["environment"]["controlPlane/etcd"] = json!("3.6.8");
+    let add_cpu = |report: &mut Value, mut labels: Value| {
+        labels["statistic"] = json!("mean");
+        add_metric(report, "component_cpu", 0.777, "cores", &labels);
+    };
+    add_cpu(&mut report, json!({"component": "etcd"}));
+    assert!(render_all(&report)[0].contains("etcd 0.777"));
+    for step in ["8/s", "16/s, try 3", "11.3/s, try 3"] {
+        add_cpu(&mut report, json!({"component": "manager", "part": step}));
+    }
+    let views = render_all(&report);
+    assert!(!views[0].contains("etcd 0.777"), "{}", views[0]);
+    for text in &views {
+        let position = |row| text.find(row).expect(text);
+        assert!(
+            position("manager (11.3/s, try 3)") < position("manager (16/s, try 3)"),
+            "{text}"
+        );
+        assert!(!text.contains("manager (8/s)"), "{text}");
+    }
 }
 
 #[test]

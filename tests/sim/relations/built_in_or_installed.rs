@@ -51,6 +51,12 @@ const EXEMPTIONS: &[(&str, &[&str])] = &[
 /// The labels of metrics that have a port or a time, or that depend on the measured value.
 const VARYING_LABELS: [&str; 5] = ["instance", "at", "length", "bound", "quantile"];
 
+/// The operator benchmark reads the requests through the keys `groups` and `costs` of its observer.
+const CONTROLLER_METRICS: &str = r#"process_cpu_seconds_total 1
+process_resident_memory_bytes 1e8
+rest_client_requests_total{code="200",method="PUT"} 1
+"#;
+
 enum Input {
     /// The file of the other relations.
     File(Kind),
@@ -170,10 +176,11 @@ fn compare(benchmark: &str, violations: &mut Violations) -> BTreeSet<String> {
 
 /// Returns the observations of one run.
 fn run(benchmark: &str, is_copy: bool) -> (BTreeSet<String>, Outcome) {
+    let controller = MetricsEndpoint::start(|_| CONTROLLER_METRICS.to_owned());
     let mut execution = match input(benchmark) {
         Input::File(kind) => {
             let mut execution = Execution::prepare(Scenario::new(kind, &[]));
-            add_declared_input(&execution.kperf, kind);
+            add_declared_input(&execution.kperf, kind, &controller.url());
             execution.arguments.push("--lenient".to_owned());
             execution
         }
@@ -190,6 +197,7 @@ fn run(benchmark: &str, is_copy: bool) -> (BTreeSet<String>, Outcome) {
     execution.arguments.extend([
         format!("--plugin={plugin}"),
         format!("--observe=period={}", probe.url()),
+        format!("--allow-url={}", controller.url()),
         "--files=.".to_owned(),
     ]);
     if is_copy {
@@ -211,13 +219,18 @@ fn run(benchmark: &str, is_copy: bool) -> (BTreeSet<String>, Outcome) {
 }
 
 /// Adds input that the host reads as the plugin's manifest declares.
-fn add_declared_input(kperf: &Kperf, kind: Kind) {
+fn add_declared_input(kperf: &Kperf, kind: Kind, controller_url: &str) {
     let text = fs::read_to_string(kperf.path("test.yaml")).unwrap();
     let text = match kind {
         Kind::Incident => text.replace(
             r#""verb":"create""#,
             r#""verb":"create","query":{"fieldManager":1.30}"#,
         ),
+        Kind::Operator => {
+            let mut file: Value = serde_json::from_str(&text).unwrap();
+            file["metrics"] = json!({"url": controller_url});
+            file.to_string()
+        }
         Kind::KubeBurner | Kind::ClusterLoader2 => text + "\n---\nignored: true\n",
         _ => text,
     };

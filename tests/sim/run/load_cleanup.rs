@@ -137,9 +137,15 @@ fn cleanup_deletes_only_the_objects_that_a_third_party_generator_created() {
 
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/ns-0/leases";
 
+fn lease(name: &str) -> Value {
+    json!({
+        "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": {"name": name, "namespace": "ns-0"}, "spec": {"holderIdentity": "load"},
+    })
+}
+
 /// Writes a profile that applies or updates the Leases `lease-0` to `lease-2`, and creates `lease-0` for another user.
 fn prepare_upserts(fixture: &Fixture, verb: &str) {
-    let lease = |name| json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name, "namespace": "ns-0"}, "spec": {"holderIdentity": "load"}});
     let created = fixture.client.post(LEASES, &lease("lease-0")).unwrap();
     created.error_for_status().unwrap();
     let specs = ["lease-0", "lease-1", "lease-2"].map(|name| {
@@ -168,6 +174,19 @@ fn deletes_only_the_objects_that_an_apply_or_an_update_created() {
             assert_eq!(leases[0]["metadata"]["labels"], Value::Null);
         }
     }
+}
+
+/// The runners take turns: the first one creates the Lease, and the second one replaces it two seconds later.
+#[test]
+fn update_by_a_slower_runner_does_not_hide_an_object_from_the_cleanup() {
+    let fixture = Fixture::start();
+    let requests = write_request("update", &lease("shared"));
+    let profile = json!({"version": 1, "specs": [{"rate": 0.5, "total": 2, "requests": requests}]});
+    fixture.kperf.write("p.yaml", &profile.to_string());
+    let command = "run p.yaml --yes --namespace ns-0 --runners 2 --local";
+    let report = fixture.cli().run_json(command);
+    assert_eq!(report["overall"]["succeeded"], 2);
+    assert_eq!(fixture.objects(LEASES), [] as [Value; 0]);
 }
 
 #[test]

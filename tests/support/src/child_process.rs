@@ -10,10 +10,39 @@ use std::{
 };
 
 /// Timeout for every wait in a test. It only catches hangs: a working test never takes this long, even on a busy
-/// machine.
+/// machine. In a wait for a process, new output on stderr restarts the timeout.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// Limits a wait for a process that keeps printing its progress.
+const MAX_WAIT: Duration = Duration::from_secs(900);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The end of a wait.
+struct Deadline {
+    started: Instant,
+    last_output: Instant,
+    output_len: usize,
+}
+
+impl Deadline {
+    fn start() -> Self {
+        let now = Instant::now();
+        Self {
+            started: now,
+            last_output: now,
+            output_len: 0,
+        }
+    }
+
+    /// `output_len` is the amount of output so far.
+    fn has_passed(&mut self, now: Instant, output_len: usize) -> bool {
+        if output_len > self.output_len {
+            (self.last_output, self.output_len) = (now, output_len);
+        }
+        now - self.last_output >= WAIT_TIMEOUT || now - self.started >= MAX_WAIT
+    }
+}
 
 /// Polls `check` until it succeeds. On timeout, the test fails with `description` and the last error.
 #[track_caller]
@@ -27,7 +56,7 @@ fn poll_until<T>(
     mut process: Option<&mut ChildProcess>,
     mut check: impl FnMut() -> Result<T, String>,
 ) -> T {
-    let deadline = Instant::now() + WAIT_TIMEOUT;
+    let mut deadline = Deadline::start();
     loop {
         // Read the exit status first, so that `check` sees the last action of the process.
         let has_exited = process.as_mut().is_some_and(|process| process.has_exited());
@@ -35,7 +64,8 @@ fn poll_until<T>(
             Ok(value) => return value,
             Err(reason) => reason,
         };
-        if has_exited || Instant::now() >= deadline {
+        let output_len = process.as_ref().map_or(0, |process| process.stderr.len());
+        if has_exited || deadline.has_passed(Instant::now(), output_len) {
             let details = process.map_or_else(String::new, |process| process.describe());
             fail(&format!(
                 "condition was never met: {description}: {reason}\n{details}"
@@ -161,19 +191,20 @@ impl ChildProcess {
     /// Waits for the process to exit and returns its output.
     #[track_caller]
     pub fn wait(&mut self) -> ProcessOutput {
-        let started = Instant::now();
+        let mut deadline = Deadline::start();
         while !self.has_exited() {
-            if started.elapsed() >= WAIT_TIMEOUT {
+            let elapsed = deadline.started.elapsed();
+            if deadline.has_passed(Instant::now(), self.stderr.len()) {
                 self.kill();
                 self.stdout.finish();
                 self.stderr.finish();
                 fail(&format!(
-                    "the process did not exit within {WAIT_TIMEOUT:?}\n{}",
+                    "the process did not exit within {elapsed:.0?}\n{}",
                     self.describe()
                 ));
             }
             // Most processes exit quickly. For the others, frequent polling would waste CPU time.
-            thread::sleep((started.elapsed() / 16).clamp(POLL_INTERVAL / 4, POLL_INTERVAL * 4));
+            thread::sleep((elapsed / 16).clamp(POLL_INTERVAL / 4, POLL_INTERVAL * 4));
         }
         ProcessOutput {
             code: self.status.and_then(|status| status.code()),
@@ -240,6 +271,11 @@ impl CapturedStream {
             *stream.reader.lock().unwrap_or_else(PoisonError::into_inner) = Some(reader);
         }
         stream
+    }
+
+    fn len(&self) -> usize {
+        let bytes = self.bytes.lock().unwrap_or_else(PoisonError::into_inner);
+        bytes.len()
     }
 
     /// Omits the progress line of a slow compilation, which depends on the state of the cache and on the machine's load.
@@ -356,6 +392,15 @@ mod tests {
     #[test]
     fn wait_for_stderr_sees_output_written_just_before_exit() {
         shell("echo ready >&2").wait_for_stderr("ready");
+    }
+
+    #[test]
+    fn output_extends_a_wait_up_to_the_limit() {
+        let mut deadline = Deadline::start();
+        let started = deadline.started;
+        assert!(!deadline.has_passed(started + WAIT_TIMEOUT, 1));
+        assert!(deadline.has_passed(started + 2 * WAIT_TIMEOUT, 1));
+        assert!(deadline.has_passed(started + MAX_WAIT, 2));
     }
 
     #[test]

@@ -25,7 +25,7 @@ const CERTIFICATES: &str = "/etc/kueue/metrics/certs";
 /// Kueue reads the certificate of its metrics only from [`CERTIFICATES`], so it gets its own `/etc` in a mount namespace.
 const WITH_CERTIFICATES: &str = r#"mount -t tmpfs none /etc && mkdir -p /etc/kueue/metrics && ln -s "$TMPDIR/k8s-webhook-server/serving-certs" "$0" && exec "$@""#;
 
-pub(super) struct Testbed {
+pub(crate) struct Testbed {
     directory: PathBuf,
     kueue: PathBuf,
     /// Kueue takes its ports only from its configuration file, in which `$port` is not substituted.
@@ -34,8 +34,12 @@ pub(super) struct Testbed {
 }
 
 impl Testbed {
-    /// Without `binary`, Kueue is built from the pinned module.
-    pub(super) fn create(directory: &Path, binary: Option<&Path>) -> anyhow::Result<Self> {
+    /// Without `binary`, Kueue is built from the pinned module. `settings` are further keys of its configuration.
+    pub(crate) fn create(
+        directory: &Path,
+        binary: Option<&Path>,
+        settings: &[(&str, Value)],
+    ) -> anyhow::Result<Self> {
         let module = repo_root().join("tests/control-plane/kueue");
         let kueue = match binary {
             Some(binary) => binary.canonicalize()?,
@@ -52,7 +56,7 @@ impl Testbed {
         fs::write(directory.join("policy.yaml"), POLICY)?;
         let [metrics_port, health, webhook] =
             [Port::reserve()?, Port::reserve()?, Port::reserve()?];
-        let config = json!({
+        let mut config = json!({
             "apiVersion": "config.kueue.x-k8s.io/v1beta2", "kind": "Configuration",
             "health": {"healthProbeBindAddress": format!("127.0.0.1:{}", health.number())},
             "metrics": {"bindAddress": format!("127.0.0.1:{}", metrics_port.number())},
@@ -62,6 +66,9 @@ impl Testbed {
             "integrations": {"frameworks": ["batch/job"]},
             "featureGates": {"VisibilityOnDemand": false},
         });
+        for (key, value) in settings {
+            config[*key] = value.clone();
+        }
         fs::write(directory.join("kueue.yaml"), config.to_string())?;
         Ok(Self {
             directory: directory.to_owned(),
@@ -76,7 +83,7 @@ impl Testbed {
     }
 
     /// Returns the arguments of `run` or `search` for an example.
-    pub(super) fn arguments(&self, example: &str) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn arguments(&self, example: &str) -> anyhow::Result<Vec<String>> {
         let mut file: Value = yaml::from_str(&fs::read_to_string(self.directory.join(example))?)?;
         let setup = file["setup"]
             .as_array_mut()

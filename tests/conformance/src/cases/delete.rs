@@ -26,6 +26,10 @@ pub(super) const CASES: &[Case] = &[
         finalizer_blocks_deletion,
     ),
     Case::new(
+        "delete: a pending deletion raises the generation once",
+        pending_deletion_raises_generation,
+    ),
+    Case::new(
         "delete: an unscheduled pod is deleted immediately",
         unscheduled_pod_is_deleted_immediately,
     ),
@@ -179,6 +183,23 @@ fn finalizer_blocks_deletion(api: &Api) -> anyhow::Result<()> {
     .expect_status(200)?;
     api.get(ns.core("configmaps/a"))
         .expect_error(404, "NotFound")?;
+    Ok(())
+}
+
+fn pending_deletion_raises_generation(api: &Api) -> anyhow::Result<()> {
+    let ns = api.namespace("deletion-generation")?;
+    let mut body = deployment("a");
+    body["metadata"]["finalizers"] = json!(["example.com/hold"]);
+    api.post(ns.apps("deployments"), &body)
+        .expect_status(201)?
+        .expect_field("/metadata/generation", 1)?;
+    let path = ns.apps("deployments/a");
+    api.delete(path.clone()).expect_status(200)?;
+    api.delete(path.clone()).expect_status(200)?;
+    let terminating = api.get(path.clone()).expect_status(200)?;
+    api.patch("merge", path, &json!({"metadata": {"finalizers": null}}))
+        .expect_status(200)?;
+    terminating.expect_field("/metadata/generation", 2)?;
     Ok(())
 }
 

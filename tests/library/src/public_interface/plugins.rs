@@ -101,11 +101,7 @@ impl<'a> SchemaWalker<'a> {
 fn attributes(schema: &Value, property: &Value) -> Vec<String> {
     let choices = kperf_runtime::choices(schema, property);
     let mut attributes: Vec<String> = choices.iter().map(|value| choice(value)).collect();
-    let types: Vec<&str> = match &property["type"] {
-        Value::Array(types) => types.iter().filter_map(Value::as_str).collect(),
-        type_name => type_name.as_str().into_iter().collect(),
-    };
-    for type_name in types {
+    for type_name in json_types(property) {
         match type_name {
             "string" if !choices.is_empty() => {}
             "string" => attributes.push(ANY_TEXT.to_owned()),
@@ -116,4 +112,13 @@ fn attributes(schema: &Value, property: &Value) -> Vec<String> {
     let default = property.get("default").into_iter();
     attributes.extend(default.map(|default| format!("default {default}")));
     attributes
+}
+
+/// Returns the types of a schema and of its alternatives.
+fn json_types(schema: &Value) -> Vec<&str> {
+    let list = |keyword: &str| schema[keyword].as_array().into_iter().flatten();
+    let own = list("type")
+        .chain([&schema["type"]])
+        .filter_map(Value::as_str);
+    own.chain(list("anyOf").flat_map(json_types)).collect()
 }

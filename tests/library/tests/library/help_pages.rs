@@ -163,6 +163,21 @@ fn important_flags_come_first() {
 }
 
 #[test]
+fn short_help_of_run_shows_gate_flags_instead_of_runner_flags() {
+    let page = help(&kperf!(), &["run".to_owned()], "-h");
+    for flag in [
+        "--control-plane",
+        "--vary",
+        "--tolerance",
+        "--observe",
+        "-n, --namespace",
+    ] {
+        assert!(page.contains(flag), "{flag}: {page}");
+    }
+    assert!(!page.contains("Runners:"), "{page}");
+}
+
+#[test]
 fn exit_codes_wrap_with_a_hanging_indent() {
     let page = help(&kperf!(), &[], "--help");
     let table = page.split("\nExit codes:\n").nth(1).unwrap();

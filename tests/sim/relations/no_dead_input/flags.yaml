@@ -257,9 +257,19 @@
     --insecure-skip-tls-verify: {effect: *authorised}
 
 # Results
-- kinds: [foreign]
+- kinds: [operator, Perfscale]
   inputs:
-    --raw-data: {}
+    --raw-data: {effect: &objectFile {more: file report.objects.jsonl}}
+- kinds: [KubeBurner]
+  given:
+    /files/object.yaml: {apiVersion: v1, kind: Pod, metadata: {name: "load-{{.Iteration}}"}, spec: {containers: [{name: a, image: pause}]}}
+    /files/test.yaml/global/measurements: [{name: podLatency}]
+    /files/test.yaml/jobs/0/waitWhenFinished: true
+  inputs:
+    --raw-data: {effect: *objectFile}
+- warns: only the end of the run shows that no measurement has objects
+  kinds: [foreign]
+  inputs: {--raw-data: {}}
 - kinds: [Search]
   inputs:
     --threshold: {value: response p50 < 1ns, given: {--timeout: 1s}, effect: {more: report/metrics lowest_rate_missed}}

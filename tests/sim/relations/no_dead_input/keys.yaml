@@ -79,8 +79,15 @@
   inputs:
     common.setup.ready.field: {value: /missing, effect: *notReady}
     common.setup.ready.equals: {value: b, effect: *notReady}
+    common.setup.ready.absent: {effect: *notReady}
     common.setup.ready.condition: {value: Ready, change: {common/setup/0/ready/field: null}, effect: *notReady}
     common.setup.timeout: {at: common/setup/0, value: 5s, given: {common/setup/0/ready/field: /missing, common/setup/0/timeout: 100ms}, effect: {delay: [request "first", request verb=delete]}}
+# Only the end of the run shows that a third-party benchmark was too short.
+- kinds: [ThirdPartyBenchmark]
+  at: common/setup/0
+  given: {--allow: sleep, common/setup: [{start: [sleep, "600"]}]}
+  inputs:
+    common.setup.restartAt: {value: 1h, effect: {more: stdout restartAt}}
 - at: common/setup/0
   given:
     --allow: sh
@@ -96,6 +103,8 @@
     common.setup.ready.log: {at: common/setup/0/ready, value: never, effect: *notReady}
     common.setup.webhooks: {value: $port(a)}
     common.setup.serviceAccount: {value: ns-0/missing}
+    # The module `restarted_programs` checks its effect in runs that are long enough.
+    common.setup.restartAt: {value: 1h}
 - exempt: needs a Go program; the cluster test `started_programs` checks its effect
   at: common/setup/0
   inputs: {common.setup.pprof: {}, common.setup.pprof.url: {}, common.setup.pprof.profiles: {}}
@@ -309,7 +318,7 @@
   inputs:
     request.plugin: {value: stale_get, effect: {more: request node-0?resourceVersion=0}}
     request.config: {value: {version: v1, resource: nodes, name: marker}, effect: *marker}
-    request.sha256: {value: "0000000000000000000000000000000000000000000000000000000000000001"}
+    request.sha256: {value: "0000000000000000000000000000000000000000000000000000000000000001", effect: {more: exit 5}}
 
 # Single request and step
 - at: request/request
@@ -576,6 +585,7 @@
   inputs:
     operator.ready.field: {value: /missing, effect: *neverReady}
     operator.ready.equals: {value: "no", effect: *neverReady}
+    operator.ready.absent: {effect: *neverReady}
     operator.ready.condition: {value: Ready, change: {operator/ready/field: null}, effect: *neverReady}
     operator.ready.child: {value: &child {apiVersion: v1, kind: Secret}, effect: {more: request /secrets}}
 - at: operator/ready/child
@@ -606,6 +616,18 @@
     operator/update: {spec: {minReadySeconds: 1}}
   inputs:
     operator.observedGeneration: {value: /spec/replicas, effect: *neverUpdated}
+    operator.readyAfterUpdate: {value: false, given: {operator/ready: [{field: /metadata/uid}, {field: /spec/minReadySeconds, absent: true}]}, effect: {more: report/distributions name=update_to_reconciled missing=0}}
+- at: operator
+  given: {--grant: ["*:*.*", "*:secrets"]}
+  inputs:
+    operator.gone: {value: [{child: *child}], effect: {more: request /secrets}}
+- at: operator/gone/0
+  given: {--grant: ["*:*.*", "*:secrets"], operator/gone: [{child: *child}]}
+  inputs:
+    operator.gone.child: {value: {apiVersion: v1, kind: Service}, effect: {more: request /services}}
+    operator.gone.child.apiVersion: {at: operator/gone/0/child, value: marker/v1, effect: *marker}
+    operator.gone.child.kind: {at: operator/gone/0/child, value: Service, effect: {more: request /services}}
+    operator.gone.child.selector: {at: operator/gone/0/child, value: a=marker, effect: *marker}
 - exempt: a step has a fixed number of objects, so only the gaps between them change
   kinds: [OperatorSearch]
   inputs: {operator.arrivals: {at: operator}}
@@ -678,8 +700,41 @@
     operator.classes.update: {value: {data: {a: marker}}, given: {operator/update: {data: {a: a}}, operator/updated: {field: /data/a}}, effect: *marker}
     operator.classes.updated: {value: {field: /missing}, given: {operator/update: {data: {a: a}}, operator/updated: {field: /data/a}}, effect: *neverUpdated}
     operator.classes.observedGeneration: {value: /spec/replicas}
+- exempt: all states are read by the same code; `operator_states` and `load_setup::readiness` test each form
+  inputs:
+    common.setup.ready.allOf: {at: common/setup/0/ready}
+    common.setup.ready.anyOf: {at: common/setup/0/ready}
+    operator.ready.allOf: {at: operator/ready}
+    operator.ready.anyOf: {at: operator/ready}
+    operator.updated.absent: {at: operator/updated}
+    operator.updated.allOf: {at: operator/updated}
+    operator.updated.anyOf: {at: operator/updated}
+    operator.failed.absent: {at: operator/failed/0}
+    operator.failed.allOf: {at: operator/failed/0}
+    operator.failed.anyOf: {at: operator/failed/0}
+    operator.milestones.absent: {at: operator/milestones/0}
+    operator.milestones.allOf: {at: operator/milestones/0}
+    operator.milestones.anyOf: {at: operator/milestones/0}
 - exempt: the keys of a class are read by the same code as those of the top level
   inputs:
+    operator.classes.readyAfterUpdate: {at: operator/classes/0}
+    operator.classes.gone: {at: operator/classes/0}
+    operator.classes.gone.child: {at: operator/classes/0}
+    operator.classes.gone.child.apiVersion: {at: operator/classes/0}
+    operator.classes.gone.child.kind: {at: operator/classes/0}
+    operator.classes.gone.child.selector: {at: operator/classes/0}
+    operator.classes.ready.absent: {at: operator/classes/0}
+    operator.classes.ready.allOf: {at: operator/classes/0}
+    operator.classes.ready.anyOf: {at: operator/classes/0}
+    operator.classes.updated.absent: {at: operator/classes/0}
+    operator.classes.updated.allOf: {at: operator/classes/0}
+    operator.classes.updated.anyOf: {at: operator/classes/0}
+    operator.classes.failed.absent: {at: operator/classes/0}
+    operator.classes.failed.allOf: {at: operator/classes/0}
+    operator.classes.failed.anyOf: {at: operator/classes/0}
+    operator.classes.milestones.absent: {at: operator/classes/0}
+    operator.classes.milestones.allOf: {at: operator/classes/0}
+    operator.classes.milestones.anyOf: {at: operator/classes/0}
     operator.classes.ready.field: {at: operator/classes/0}
     operator.classes.ready.equals: {at: operator/classes/0}
     operator.classes.ready.condition: {at: operator/classes/0}

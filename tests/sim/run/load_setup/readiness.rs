@@ -80,6 +80,99 @@ fn unreconciled_custom_resource_is_not_ready() {
 }
 
 #[test]
+fn waits_for_each_form_of_a_state() {
+    let fixture = Fixture::start();
+    let schema = "x-kubernetes-preserve-unknown-fields: true, properties";
+    fixture
+        .kperf
+        .write("crd.yaml", &CRD.replace("properties", schema));
+    let run = |ready: &str| {
+        let status =
+            "{ready: false, version: '1.30', conditions: [{type: Synced, status: 'True'}]}";
+        let widget = format!(
+            "{{apiVersion: example.com/v1, kind: Widget, metadata: {{name: w}}, status: {status}}}"
+        );
+        let setup =
+            format!("[{{file: crd.yaml}}, {{manifest: {widget}, ready: {ready}, timeout: 1ms}}]");
+        fixture.write_profile(&setup, "total: 1", GET_VERSION);
+        fixture.cli().run("run profile.yaml")
+    };
+    run(
+        "[{condition: synced}, {field: /status/error, absent: true}, {field: /status/ready, absent: false},
+        {anyOf: [{condition: Healthy}, {field: /status/version, equals: 1.30}]}]",
+    )
+    .assert_exit_code(0);
+    run(
+        "[{condition: Synced}, {field: /status/version, absent: true}, {anyOf: [{condition: Healthy}, {field: /status/ready}]}]",
+    )
+    .assert_exit_code(1)
+    .assert_stderr_contains(&[
+        "is not ready: /status/version exists; the condition Healthy is not True; /status/ready is false or empty",
+    ]);
+    run("{anyOf: [{condition: Synced, equals: Done}]}")
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["setup[1].ready.anyOf[0].equals"]);
+    run(r#"{field: '/status/conditions[?(@.type=="Synced")]/status'}"#)
+        .assert_exit_code(2)
+        .assert_stderr_contains(&["setup[1].ready.field: JSONPath filters are not supported"]);
+}
+
+#[test]
+fn custom_resource_waits_for_a_status_if_it_has_that_subresource() {
+    let fixture = Fixture::start();
+    let write = |crd: &str, group: &str, timeout: &str| {
+        let crd = crd.replace(
+            "properties",
+            "x-kubernetes-preserve-unknown-fields: true, properties",
+        );
+        fixture
+            .kperf
+            .write("crd.yaml", &crd.replace("example.com", group));
+        let widget = format!(
+            "{{apiVersion: {group}/v1, kind: Widget, metadata: {{name: w, namespace: default}}}}"
+        );
+        let setup = format!(
+            "[{{file: crd.yaml}}, {{manifest: {widget}, ready: true, timeout: {timeout}}}]"
+        );
+        fixture.write_profile(&setup, "total: 1", GET_VERSION);
+    };
+    write(CRD, "example.com", "1ms");
+    fixture.cli().run("run profile.yaml").assert_exit_code(0);
+
+    let crd = CRD.replace(
+        "served: true",
+        "served: true\n      subresources: {status: {}}",
+    );
+    for group in ["example.com", "gateway.networking.k8s.io"] {
+        write(&crd, group, "1ms");
+        fixture
+            .cli()
+            .run("run profile.yaml")
+            .assert_exit_code(1)
+            .assert_stderr_contains(&[
+                "no controller has written its status",
+                "remove `ready: true`",
+            ]);
+    }
+
+    write(&crd, "example.com", "1m");
+    let kubeconfig = fixture.server.kubeconfig();
+    let mut run = fixture
+        .kperf
+        .start(&["run", "profile.yaml", "--kubeconfig", kubeconfig]);
+    let path = "/apis/example.com/v1/namespaces/default/widgets/w/status";
+    kperf_tests::eventually("the Widget has a status", || {
+        let patch = json!({"status": {"phase": "Active"}});
+        let response = fixture.client.merge_patch(path, &patch).unwrap();
+        response
+            .error_for_status()
+            .map(drop)
+            .map_err(|error| error.to_string())
+    });
+    run.wait().assert_exit_code(0);
+}
+
+#[test]
 fn unready_workload_names_the_problem_of_its_pod() {
     let fixture = Fixture::start();
     let labels = json!({"app": "web"});

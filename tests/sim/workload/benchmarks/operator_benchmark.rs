@@ -26,7 +26,7 @@ fn example() -> Value {
 /// A simulator with the Widget CRD, and the example file without its setup and metrics.
 pub(super) struct Testbed {
     pub(super) kperf: Kperf,
-    sim: SimServer,
+    pub(super) sim: SimServer,
     pub(super) file: Value,
 }
 
@@ -169,7 +169,7 @@ fn example_measures_the_planted_delay_and_metrics() {
         headers.contains("user-agent") && !headers.contains("authorization"),
         "{headers}"
     );
-    for name in ["update to reconciled", "controller requests per object"] {
+    for name in ["update to reconciled", "6 requests"] {
         assert!(output.stdout.contains(name), "{}", output.stdout);
     }
     let html = fs::read_to_string(testbed.kperf.path("r.html")).unwrap();
@@ -415,7 +415,7 @@ fn unfinished_objects_bound_costs_and_throughput() {
     };
     let is_marked = |output: &ProcessOutput| {
         let mut lines = output.stdout.lines();
-        lines.any(|line| line.contains("controller cpu per object") && line.contains('≥'))
+        lines.any(|line| line.contains("ms CPU, ") && line.contains('≥'))
     };
     let (output, _) = run(Behaviour::GenerationInStatus, "60s", 1.05 * cost, 0);
     assert!(!is_marked(&output), "{}", output.stdout);
@@ -608,7 +608,7 @@ fn html_report_plots_created_ready_and_pending_objects() {
     let _controller = testbed.start_controller(Behaviour::GenerationInStatus);
     testbed.run("run", &["--output", "html=r.html"], 0);
     let page = fs::read_to_string(testbed.kperf.path("r.html")).unwrap();
-    for (line, last) in [("created", COUNT), ("ready", COUNT), ("pending", 0)] {
+    for (line, last) in [("creates sent", COUNT), ("ready", COUNT), ("pending", 0)] {
         let start = format!(r#"data-name="{line}" data-values=""#);
         let values = page.split_once(&start).expect(line).1.split('"').next();
         let last_value = values.unwrap().lines().last().unwrap();

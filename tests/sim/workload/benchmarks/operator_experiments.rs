@@ -6,7 +6,7 @@ use kperf_tests::{
     report_assertions::{finding, metric},
     widget_controller::Behaviour,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::operator_benchmark::{Testbed, assert_all_delayed};
 
@@ -45,6 +45,56 @@ fn search_evaluates_the_file_thresholds_in_each_step() {
         is_named("failed") || is_named("is inconclusive"),
         "{message}"
     );
+}
+
+#[test]
+fn search_does_not_take_a_burst_for_the_capacity() {
+    let mut testbed = Testbed::new();
+    // The controller sustains 20 objects per second. Its burst lasts for 3 s at 30 per second.
+    let _controller = testbed.start_controller(Behaviour::RateLimited { burst: 30 });
+    testbed.file.as_object_mut().unwrap().remove("update");
+    let flags = ["--from=30", "--step=1s", "--precision=100"];
+    let (output, report) = testbed.run("search", &flags, 0);
+    let capacity = metric(&report, "highest_rate", &[]).unwrap();
+    assert!(capacity <= 22.0, "{}", output.stdout);
+    let heading = format!("Slowest objects at {capacity}/s");
+    assert!(output.stdout.contains(&heading), "{}", output.stdout);
+    // On a busy machine, the first step may fail.
+    if metric(
+        &report,
+        "search_step",
+        &[("step", "30/s"), ("result", "pass")],
+    )
+    .is_some()
+    {
+        assert!(output.stdout.contains(", long"), "{}", output.stdout);
+    }
+}
+
+#[test]
+fn search_step_starts_without_the_backlog_of_the_previous_step() {
+    let mut testbed = Testbed::new();
+    // The controller sustains 20 objects per second, and also spends its tokens on deleted objects.
+    let _controller = testbed.start_controller(Behaviour::RateLimited { burst: 1 });
+    (testbed.file["update"], testbed.file["timeout"]) = (json!(null), json!("4s"));
+    // A reconcile takes 50 ms, so every step fails, however many steps fit into the timeout.
+    testbed.file["thresholds"] = json!(["create_to_ready p99 < 40ms"]);
+    let flags = ["--from=100", "--step=4s", "--timeout=60s"];
+    let (output, report) = testbed.run("search", &flags, 3);
+    let latencies = report["distributions"].as_array().unwrap().iter();
+    let (first, later): (Vec<_>, Vec<_>) = latencies
+        .filter(|latency| latency["name"] == "create_to_ready")
+        .partition(|latency| latency["labels"]["part"] == "100/s");
+    let objects = |latencies: &[&Value]| {
+        let latency = latencies.first().expect(&output.stdout);
+        [&latency["times"]["count"], &latency["missing"]].map(|count| count.as_u64().unwrap_or(0))
+    };
+    // The first step has clearly failed, so it is not extended. It still leaves about 12 s of work.
+    let [ready, missing] = objects(&first);
+    assert_eq!(ready + missing, 400, "{}", output.stdout);
+    // Behind that work, all objects of the second step would time out.
+    let [ready, _] = objects(&later);
+    assert!(ready >= 10, "{}", output.stdout);
 }
 
 #[test]

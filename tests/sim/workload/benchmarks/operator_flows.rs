@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::operator_benchmark::{Testbed, assert_all_delayed};
 
 /// A flow of 20 Widgets in two seconds. See [`Behaviour::Scripted`] for `script`.
-fn flow(script: &Value, keys: &Value) -> (Testbed, WidgetController) {
+pub(super) fn flow(script: &Value, keys: &Value) -> (Testbed, WidgetController) {
     let mut testbed = Testbed::new();
     let controller = testbed.start_controller(Behaviour::Scripted);
     let mut manifest = testbed.file["manifest"].take();

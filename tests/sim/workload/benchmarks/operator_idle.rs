@@ -65,7 +65,7 @@ fn idle_work_alone_does_not_fail_a_run() {
 
     // A limit on a metric that was not measured does not pass.
     testbed.file["thresholds"] = json!(["idle_writes < 1"]);
-    testbed.run("run", &["--set=metrics=null"], 3);
+    testbed.run("run", &["--set=metrics=null", "--lenient"], 3);
 }
 
 #[test]

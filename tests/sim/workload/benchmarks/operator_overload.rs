@@ -81,7 +81,8 @@ fn search_names_the_client_limit_of_its_file() {
         "--sim-faults=latency=200ms",
         "--from=20",
         "--step=1s",
-        "--timeout=15s",
+        // Only the first step runs. The next step would have the rate that one client just sustains.
+        "--timeout=1s",
     ];
     let report = run(&kperf, "search", &flags, 3);
     let message = report["answer"]["message"].as_str().unwrap();

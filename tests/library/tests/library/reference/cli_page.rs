@@ -1,17 +1,19 @@
-//! Generates `docs/reference/cli.md` from the clap definitions.
+//! Generates the pages in `docs/reference/cli/`, and the tables of `docs/reference/cli.md`, from the clap definitions.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, env, fs};
 
 use clap::{Arg, Command, CommandFactory as _, builder::PossibleValue};
-use kperf_host::cli::{Cli, bench};
+use kperf_host::cli::{Cli, bench, help::GROUPS};
 use kperf_input::plugins::PluginLoader;
 use kperf_process::exit_code::Exit;
-use kperf_tests::generated_file_checks::assert_sections_current;
+use kperf_tests::{
+    generated_file_checks::{COMMAND, assert_current, assert_sections_current},
+    repo_root,
+};
 
 use super::{
     builtin_plugins::{self, PLUGINS},
     markdown::{code, code_list, escape, heading_link, sentence, table},
-    shared_rows::Tables,
 };
 
 /// The spellings, default and description of a flag.
@@ -22,53 +24,42 @@ const HEADER: [&str; 3] = ["flag", "default", "description"];
 /// One-word defaults in help texts that are not values of their flags.
 const DESCRIPTIVE_DEFAULTS: [&str; 4] = ["all", "now", "random", "stdout"];
 
-/// Flags under one help heading.
-struct FlagGroup {
-    heading: String,
-    rows: Vec<Row>,
-}
+/// Has a page for each top-level command, and no other files.
+const DIRECTORY: &str = "docs/reference/cli";
 
-/// The section of one command.
-struct Section {
-    /// The command without the program name, such as `net run`.
-    path: String,
-    command: Command,
-    /// Each flag with its help heading.
-    flags: Vec<(Option<String>, Row)>,
-}
+const SEE_ALSO: &str = "See also the [global flags](../cli.md#global-flags) and the [exit codes](../cli.md#exit-codes).";
+
+const SCENARIOS_INTRODUCTION: &str = "## Scenarios
+
+Each scenario accepts its own flags after its name, and also the flags above. The
+[table of scenarios](../../migrating/kperf.md#run-a-scenario) describes their loads.";
 
 #[test]
-fn cli_page_is_current() {
+fn cli_pages_are_current() {
     let loader = PluginLoader::default();
     let mut cli = Cli::with_help(&loader);
     cli.build();
+
+    let mut file_names = BTreeSet::new();
+    for command in subcommands(&cli) {
+        let mut page = Page::new(command, &cli);
+        if command.get_name() == "bench" {
+            page.add_scenarios(command, &loader);
+        }
+        let file_name = format!("{}.md", command.get_name());
+        assert_current(&format!("{DIRECTORY}/{file_name}"), &page.into_text());
+        file_names.insert(file_name);
+    }
+    assert_no_surplus_pages(&file_names);
+
     let global: Vec<Row> = cli.get_arguments().map(row).collect();
-    let mut commands = Vec::new();
-    add_subcommands(&cli, &cli, "", &mut commands);
-    let shared = shared_groups(&commands);
-    let bench = cli.find_subcommand("bench").unwrap();
-    let scenarios: Vec<Section> = loader
-        .catalog()
-        .scenarios()
-        .into_iter()
-        .map(|name| scenario_section(name, bench))
-        .collect();
-    let shared_by_scenarios = shared_groups(&scenarios);
     let exit_codes: Vec<_> = Exit::TABLE
         .iter()
         .map(|(exit, meaning)| [(*exit as u8).to_string(), escape(meaning)])
         .collect();
-    let tables = &mut Tables::new(HEADER);
     let sections = [
-        ("index", subcommand_table(&cli, "")),
+        ("index", index(&cli)),
         ("global", table(HEADER, &global)),
-        ("shared", render_groups(&shared, tables)),
-        ("commands", render_sections(&commands, &shared, tables)),
-        (
-            "scenarios",
-            render_groups(&shared_by_scenarios, tables)
-                + &render_sections(&scenarios, &shared_by_scenarios, tables),
-        ),
         ("exit-codes", table(["code", "meaning"], &exit_codes)),
     ];
     assert_sections_current("docs/reference/cli.md", &sections);
@@ -101,186 +92,202 @@ fn default_excludes_other_annotations() {
     assert_eq!([default, description], ["all", "Placements."]);
 }
 
+/// A table of commands for each group of the top-level help page.
+fn index(cli: &Command) -> String {
+    let groups = GROUPS.map(|(heading, names)| {
+        let commands = names
+            .iter()
+            .filter_map(|name| subcommands(cli).find(|command| command.get_name() == *name));
+        let table = command_table(commands, |name| format!("[`{name}`](cli/{name}.md)"));
+        format!("### {heading}\n\n{}\n", table.trim_end())
+    });
+    groups.join("\n")
+}
+
+/// With `KPERF_BLESS=1`, deletes the surplus pages instead.
+fn assert_no_surplus_pages(file_names: &BTreeSet<String>) {
+    for entry in fs::read_dir(repo_root().join(DIRECTORY)).unwrap() {
+        let entry = entry.unwrap();
+        let file_name = entry.file_name().into_string().unwrap();
+        if !file_names.contains(&file_name) {
+            assert!(
+                env::var_os("KPERF_BLESS").is_some(),
+                "{DIRECTORY}/{file_name} belongs to no command\ndelete it with: {COMMAND}"
+            );
+            fs::remove_file(entry.path()).unwrap();
+        }
+    }
+}
+
+/// The page of a top-level command.
+#[derive(Default)]
+struct Page {
+    /// Headings, paragraphs and tables.
+    blocks: Vec<String>,
+    /// The tables that have a help heading. A later subcommand with an identical table links to the first.
+    groups: Vec<(String, Vec<Row>)>,
+}
+
+impl Page {
+    fn new(command: &Command, root: &Command) -> Self {
+        let mut page = Self::default();
+        page.add_summary("#", command);
+        page.blocks.push(SEE_ALSO.to_owned());
+        page.add_flags("##", command, root);
+        page.add_subcommands(command, root);
+        page
+    }
+
+    fn add_subcommands(&mut self, parent: &Command, root: &Command) {
+        for command in subcommands(parent) {
+            self.add_summary("##", command);
+            self.add_flags("###", command, root);
+            self.add_subcommands(command, root);
+        }
+    }
+
+    fn add_scenarios(&mut self, bench: &Command, loader: &PluginLoader) {
+        let names = loader.catalog().scenarios();
+        let scenarios: Vec<Command> = names.into_iter().map(scenario_command).collect();
+        self.blocks.push(SCENARIOS_INTRODUCTION.to_owned());
+        self.blocks.push(command_table(&scenarios, section_link));
+        for scenario in &scenarios {
+            self.add_summary("###", scenario);
+            self.add_flags("####", scenario, bench);
+        }
+    }
+
+    /// Adds the heading, the description, and either the subcommands or the usage.
+    fn add_summary(&mut self, level: &str, command: &Command) {
+        let about = command.get_long_about().or(command.get_about()).unwrap();
+        let mut description = sentence(&about.to_string());
+        if command.get_all_aliases().next().is_some() {
+            description += &format!(" Alias: {}.", code_list(command.get_all_aliases()));
+        }
+        let synopsis = if command.has_subcommands() {
+            command_table(subcommands(command), section_link)
+        } else {
+            usage(command)
+        };
+        let heading = format!("{level} `{}`", path(command));
+        self.blocks.extend([heading, description, synopsis]);
+    }
+
+    /// Omits the flags of `ancestor`, which are listed there.
+    fn add_flags(&mut self, level: &str, command: &Command, ancestor: &Command) {
+        let mut links = Vec::new();
+        let mut sections = Vec::new();
+        for (heading, rows) in flags_by_heading(command, ancestor) {
+            let Some(heading) = heading else {
+                self.blocks.push(table(HEADER, &rows));
+                continue;
+            };
+            if let Some(link) = self.link_to_group(heading, &rows) {
+                links.push(link);
+            } else {
+                sections.push(format!("{level} {heading}\n\n{}", table(HEADER, &rows)));
+                self.groups.push((heading.to_owned(), rows));
+            }
+        }
+        if !links.is_empty() {
+            let links = links.join(", ");
+            self.blocks
+                .push(format!("Also accepts the flags under {links}."));
+        }
+        self.blocks.extend(sections);
+    }
+
+    fn link_to_group(&self, heading: &str, rows: &[Row]) -> Option<String> {
+        let index = self
+            .groups
+            .iter()
+            .filter(|(other, _)| other == heading)
+            .position(|(_, other)| other == rows)?;
+        // GitHub and mdBook number the anchors of a repeated heading.
+        Some(match index {
+            0 => heading_link(heading, "", heading),
+            _ => heading_link(heading, "", &format!("{heading}-{index}")),
+        })
+    }
+
+    fn into_text(self) -> String {
+        let blocks: Vec<&str> = self.blocks.iter().map(|block| block.trim_end()).collect();
+        format!(
+            "<!-- Do not edit this page. Regenerate it with: {COMMAND} -->\n{}\n",
+            blocks.join("\n\n")
+        )
+    }
+}
+
 fn subcommands(parent: &Command) -> impl Iterator<Item = &Command> {
     parent
         .get_subcommands()
         .filter(|command| !command.is_hide_set() && command.get_name() != "help")
 }
 
-fn add_subcommands(root: &Command, parent: &Command, prefix: &str, sections: &mut Vec<Section>) {
-    for command in subcommands(parent) {
-        let path = format!("{prefix}{}", command.get_name());
-        sections.push(Section::new(&path, command.clone(), root));
-        add_subcommands(root, command, &format!("{path} "), sections);
-    }
-}
-
-fn scenario_section(name: &str, bench: &Command) -> Section {
+fn scenario_command(name: &str) -> Command {
     let plugin = &PLUGINS[name];
-    let mut command = bench::command(name, plugin.summary, &plugin.schema);
+    // A scenario's own flags all have the same heading, which its section does not need.
+    let mut command = bench::command(name, plugin.summary, &plugin.schema)
+        .mut_args(|arg| arg.help_heading(None::<&'static str>));
     command.build();
-    Section::new(&format!("bench {name}"), command, bench)
+    command
 }
 
-fn subcommand_table(parent: &Command, prefix: &str) -> String {
-    let rows: Vec<_> = subcommands(parent)
+/// The command without the program name, such as `net run`.
+fn path(command: &Command) -> &str {
+    let (_, path) = command.get_bin_name().unwrap().split_once(' ').unwrap();
+    path
+}
+
+fn section_link(path: &str) -> String {
+    heading_link(&code(path), "", path)
+}
+
+fn command_table<'a>(
+    commands: impl IntoIterator<Item = &'a Command>,
+    link: impl Fn(&str) -> String,
+) -> String {
+    let rows: Vec<_> = commands
+        .into_iter()
         .map(|command| {
-            let path = format!("{prefix}{}", command.get_name());
             let about = command.get_about().unwrap().to_string();
-            [heading_link(&code(&path), "", &path), sentence(&about)]
+            [link(path(command)), sentence(&about)]
         })
         .collect();
     table(["command", "description"], &rows)
 }
 
-/// Finds the flags that are identical in several commands, and in at least half of the commands with their heading.
-fn shared_groups(sections: &[Section]) -> Vec<FlagGroup> {
-    let flags = || sections.iter().flat_map(|section| &section.flags);
-    let headings: BTreeSet<&String> = flags()
-        .filter_map(|(heading, _)| heading.as_ref())
+fn usage(command: &Command) -> String {
+    let usage = command.clone().render_usage().to_string();
+    let lines: Vec<&str> = usage
+        .trim_start_matches("Usage:")
+        .lines()
+        .map(str::trim)
         .collect();
-    let shared_group = |heading: &String| {
-        let users: Vec<Vec<&Row>> = sections
-            .iter()
-            .map(|section| section.rows_under(heading))
-            .filter(|rows| !rows.is_empty())
-            .collect();
-        let mut rows: Vec<Row> = Vec::new();
-        for &row in users.iter().flatten() {
-            let count = users.iter().filter(|rows| rows.contains(&row)).count();
-            if count > 1 && count * 2 >= users.len() && !rows.contains(row) {
-                rows.push(row.clone());
-            }
-        }
-        FlagGroup {
-            heading: heading.clone(),
-            rows,
-        }
-    };
-    headings
-        .into_iter()
-        .map(shared_group)
-        .filter(|group| group.rows.len() > 1)
-        .collect()
+    format!("```text\n{}\n```", lines.join("\n"))
 }
 
-impl FlagGroup {
-    fn title(&self) -> String {
-        format!("{} flags", self.heading)
-    }
-
-    fn link(&self) -> String {
-        heading_link(&self.title(), "", &self.title())
-    }
-}
-
-fn render_groups(groups: &[FlagGroup], tables: &mut Tables<3>) -> String {
-    let render = |group: &FlagGroup| {
-        let flags = tables.render(format!("the {}", group.link()), group.rows.clone());
-        format!("### {}\n\n{flags}\n", group.title())
-    };
-    groups.iter().map(render).collect()
-}
-
-fn render_sections(sections: &[Section], shared: &[FlagGroup], tables: &mut Tables<3>) -> String {
-    sections
-        .iter()
-        .map(|section| section.render(shared, tables))
-        .collect()
-}
-
-impl Section {
-    /// Omits the flags of `ancestor`, which are listed there.
-    fn new(path: &str, command: Command, ancestor: &Command) -> Self {
-        let is_inherited = |arg: &Arg| {
-            ancestor
-                .get_arguments()
-                .any(|other| other.get_id() == arg.get_id())
-        };
-        let mut arguments: Vec<&Arg> = command
-            .get_arguments()
-            .filter(|arg| !arg.is_hide_set() && !is_inherited(arg))
-            .collect();
-        arguments.sort_by_key(|arg| !arg.is_positional());
-        let flags = arguments
-            .into_iter()
-            .map(|arg| (arg.get_help_heading().map(str::to_owned), row(arg)))
-            .collect();
-        Self {
-            path: path.to_owned(),
-            command,
-            flags,
+/// Groups the flags that `ancestor` lacks. The headings have the same order as in `--help`.
+fn flags_by_heading<'a>(
+    command: &'a Command,
+    ancestor: &Command,
+) -> Vec<(Option<&'a str>, Vec<Row>)> {
+    let inherited: BTreeSet<_> = ancestor.get_arguments().map(Arg::get_id).collect();
+    let mut arguments: Vec<&Arg> = command
+        .get_arguments()
+        .filter(|arg| !arg.is_hide_set() && !inherited.contains(arg.get_id()))
+        .collect();
+    arguments.sort_by_key(|arg| !arg.is_positional());
+    let mut groups: Vec<(Option<&str>, Vec<Row>)> = Vec::new();
+    for arg in arguments {
+        let heading = arg.get_help_heading();
+        match groups.iter_mut().find(|(other, _)| *other == heading) {
+            Some((_, rows)) => rows.push(row(arg)),
+            None => groups.push((heading, vec![row(arg)])),
         }
     }
-
-    fn rows_under(&self, heading: &str) -> Vec<&Row> {
-        let flags = self
-            .flags
-            .iter()
-            .filter(|flag| flag.0.as_deref() == Some(heading));
-        flags.map(|(_, row)| row).collect()
-    }
-
-    /// Links to a shared group if the command has most of its flags.
-    fn link_to(&self, group: &FlagGroup) -> Option<String> {
-        let own = self.rows_under(&group.heading);
-        let missing: Vec<&str> = group
-            .rows
-            .iter()
-            .filter(|row| !own.contains(row))
-            .filter_map(|[spellings, ..]| spellings.split(['`', ' ', '[']).nth(1))
-            .collect();
-        let link = group.link();
-        match missing.len() {
-            0 => Some(link),
-            count if count * 2 < group.rows.len() => {
-                Some(format!("{link} (without {})", code_list(missing)))
-            }
-            _ => None,
-        }
-    }
-
-    fn render(&self, shared: &[FlagGroup], tables: &mut Tables<3>) -> String {
-        let command = &self.command;
-        let about = command.get_long_about().or(command.get_about()).unwrap();
-        let mut text = format!("### `{}`\n\n{}", self.path, sentence(&about.to_string()));
-        if command.get_all_aliases().next().is_some() {
-            text += &format!(" Alias: {}.", code_list(command.get_all_aliases()));
-        }
-        text += "\n\n";
-        if command.has_subcommands() {
-            text += &format!(
-                "{}\n",
-                subcommand_table(command, &format!("{} ", self.path))
-            );
-        } else {
-            let usage = command.clone().render_usage().to_string();
-            let lines: Vec<&str> = usage
-                .trim_start_matches("Usage:")
-                .lines()
-                .map(str::trim)
-                .collect();
-            text += &format!("```text\n{}\n```\n\n", lines.join("\n"));
-        }
-        let (links, linked): (Vec<String>, Vec<&FlagGroup>) = shared
-            .iter()
-            .filter_map(|group| Some((self.link_to(group)?, group)))
-            .unzip();
-        let own_rows: Vec<Row> = self
-            .flags
-            .iter()
-            .map(|(_, row)| row.clone())
-            .filter(|row| !linked.iter().any(|group| group.rows.contains(row)))
-            .collect();
-        if !own_rows.is_empty() {
-            let link = heading_link(&code(&self.path), "", &self.path);
-            text += &format!("{}\n", tables.render(link, own_rows));
-        }
-        if !links.is_empty() {
-            text += &format!("Accepts the {}.\n\n", links.join(", "));
-        }
-        text
-    }
+    groups
 }
 
 fn row(arg: &Arg) -> Row {

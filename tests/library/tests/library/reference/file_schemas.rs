@@ -82,7 +82,11 @@ fn incident() -> Value {
 }
 
 fn operator() -> Value {
-    input_file(PLUGINS["operator"].file_schema(), Map::new())
+    let plugin = &PLUGINS["operator"];
+    let mut schema = plugin.file_schema();
+    // States are recursive.
+    schema["$defs"] = plugin.schema["$defs"].clone();
+    input_file(schema, Map::new())
 }
 
 /// Removes the line breaks of doc comments, which editors would display.

@@ -79,6 +79,16 @@ pub(super) struct MetricEntry {
     _summary: IgnoredAny,
     #[serde(default, rename = "failures")]
     _failures: IgnoredAny,
+    #[serde(default, rename = "role")]
+    _role: IgnoredAny,
+    #[serde(default, rename = "better")]
+    _better: IgnoredAny,
+    #[serde(default, rename = "min_change")]
+    _min_change: IgnoredAny,
+    #[serde(default, rename = "column")]
+    _column: IgnoredAny,
+    #[serde(default, rename = "ungated")]
+    _ungated: IgnoredAny,
 }
 
 /// Where the report stores a metric.

@@ -58,7 +58,17 @@ fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
             .filter(|name| !name.starts_with("component:"))
             // Every report with these metrics has their descriptors.
             .filter(|name| {
-                !["objects_failed", "objects_unfinished", "backlog_growth"].contains(&name.as_str())
+                ![
+                    "objects_failed",
+                    "objects_unfinished",
+                    "backlog_growth",
+                    "controller_reconciles_per_object",
+                    "controller_conflicts_per_object",
+                    "controller_api_calls_per_object",
+                    "restart_to_served",
+                    "restart_to_recovered",
+                ]
+                .contains(&name.as_str())
             })
         {
             // Only the latencies of a tracker have states, and other origins than `sent`.
@@ -72,6 +82,8 @@ fn benchmarks_declare_the_descriptors_of_their_released_metrics() {
                 if !name.starts_with("created_to_") {
                     (declared.part_of, released.part_of) = (None, None);
                 }
+                // Only a report with stored descriptors has the block `Per object`.
+                declared.per_object = None;
                 assert_eq!(declared, released, "{}: {name}", plugin.name);
             }
         }
@@ -203,6 +215,8 @@ fn benchmarks_accept_thresholds_on_every_metric_of_the_host() {
         .filter(|metric| metric.section.reported_in.is_some() && !metric.is_in(Location::Intervals))
         .filter(|metric| !metric.name().starts_with("network_"))
         .filter(|metric| !metric.name().starts_with("component_"))
+        // These need a started program. The module `restarted_programs` has a benchmark with thresholds on them.
+        .filter(|metric| !host_metrics::has(Source::Program, metric.name()))
         .map(|metric| {
             format!(
                 "--threshold={} {} >= 0",

@@ -69,6 +69,7 @@ pub(super) const ROWS: &[(&str, Effect)] = &[
     ("observe/gap", PreventsPass(COMPONENT, bound_metrics)),
     ("observe/missing-metric", PreventsPass(COMPONENT, remove_metrics)),
     ("observe/too-short", PreventsPass(COMPONENT, remove_metrics)),
+    ("observe/growth", Harmless("the growth may be a cache, so only a threshold or a tolerance that names it fails")),
     ("observe/missing-profile", Harmless("no result depends on a profile")),
     ("observe/restart", PreventsPass(COMPONENT, bound_metrics)),
     ("observe/machine-cpu", Harmless("the run's latencies are real, and a gate on its throughput reads the fact `machineCpuSaturated`")),
