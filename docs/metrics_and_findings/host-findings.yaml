@@ -101,7 +101,7 @@
     - code: target/server-warning
       severity: [warning]
       meaning: "Quotes a `Warning` header, such as that for an unknown field, a deprecated API or an admission policy. A run reports its first 20 distinct warnings, once each. Third-party exporters do not receive this finding."
-      fix: "Correct the request. The server drops an unknown field, so such writes [count as failures](../guides/thresholds.md#failed-work)."
+      fix: "Correct the request. The server drops an unknown field, so such writes [count as failures](../result.md#failed-work)."
     - code: target/backlog
       severity: [warning]
       meaning: "In the second half of an open loop, requests were scheduled faster than they completed."
@@ -136,7 +136,7 @@
       fix: "To run the load to its end, remove `abortOnFail` or set `delayAbortEval`."
     - code: threshold/inconclusive
       severity: [warning]
-      meaning: "A metric has no samples, or the [bounds](../guides/thresholds.md#uncertainty) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
+      meaning: "A metric has no samples, or the [bounds](../result.md#bounds) of its value lie on both sides of the limit. Names the bounds, their reason and the remedy."
     - code: threshold-exceeded
       severity: [warning, error]
       meaning: "A threshold of a benchmark's own file failed, such as that of a kube-burner measurement or of an incident's load. It is a warning if the file does not enforce it."
@@ -183,6 +183,10 @@
     - code: observe/leader-change
       severity: [info]
       meaning: "More than one instance was the leader during the run."
+    - code: observe/growth
+      severity: [warning]
+      meaning: "The goroutines, heap, memory or open files of a component [grew significantly](../guides/flows.md#growth) while a flow's population was steady."
+      fix: "Run a longer flow: a cache stops growing, and a leak does not. The profiles `heap` and `goroutine` show the code."
     - code: observe/no-growth
       severity: [info]
       meaning: "The memory per object is 0. A process can reuse memory from earlier work, so restart it before the run."
@@ -436,7 +440,7 @@
       fix: "Run `cleanup --run ID` when you no longer need them, or pass `--cleanup` next time."
     - code: cleanup/untracked
       severity: [info]
-      meaning: "The load created objects [without the run label](run-objects.md#objects-that-are-not-tracked), or may have removed the label."
+      meaning: "The load created objects [without the run label](../guides/safety-and-cleanup.md#objects-that-are-not-tracked), or may have removed the label."
       fix: "Delete them yourself, or create them in the run's namespace."
     - code: cleanup/note
       severity: [info]
@@ -447,7 +451,7 @@
   findings:
     - code: compare/left-out
       severity: [warning]
-      meaning: "[Invalid runs](comparisons.md#which-runs-are-valid), or the outliers of a history, were excluded."
+      meaning: "[Invalid runs](../guides/regression-testing.md#which-runs-are-valid), or the outliers of a history, were excluded."
       fix: "Fix the cause, and repeat them."
     - code: compare/outliers
       severity: [warning]
@@ -568,7 +572,7 @@
       fix: "If the threshold passed on the data of the whole group, use a longer window or fewer runners."
     - code: runner-group/idle-time
       severity: [info]
-      meaning: "The scrapes also cover the start and the exit of the runners, which [affects CPU times and means](bounds.md#scraped-metrics) by more than 5%."
+      meaning: "The scrapes also cover the start and the exit of the runners, which [affects CPU times and means](../result.md#scraped-metrics) by more than 5%."
       fix: "Measure for longer."
     - code: runner-group/late-intervals
       severity: [warning]

@@ -58,8 +58,10 @@
     - {name: objects_unfinished, unit: objects, labels: [class, bound], meaning: "Objects that were not ready, reconciled or gone within `timeout`."}
     - {name: objects_existing, unit: objects, labels: [class], meaning: "Mean number of objects that existed while objects arrived. Needs `lifetime`."}
     - {name: backlog_peak, unit: objects, labels: [class, bound], meaning: "Highest number of objects that waited for the controller: from a request until they were ready, reconciled or gone."}
-    - {name: backlog_growth, unit: objects-per-second, labels: [class, bound], meaning: "Change of the mean backlog from the third to the last quarter of the arrivals. In a flow with timeouts, a lower bound."}
-    - {name: controller_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process."}
+    - {name: backlog_growth, unit: objects-per-second, labels: [class, bound], meaning: "Change of the mean backlog from the third to the last quarter of the arrivals. Excludes a restart from which the backlog recovers. In a flow with timeouts, a lower bound."}
+    - {name: restart_to_served, unit: seconds, labels: [bound], meaning: "Time from the kill of [`restartAt`](../guides/flows.md#restart-the-controller-during-a-flow) until any object created after the kill is ready."}
+    - {name: restart_to_recovered, unit: seconds, labels: [bound], meaning: "Time from the kill until new objects were served, and the backlog was at most 10% above its earlier mean, rounded up. A lower bound if the arrivals ended first."}
+    - {name: controller_cpu, unit: seconds, labels: [bound], meaning: "CPU time of the controller's process, without the run's own scrapes."}
     - {name: controller_cpu_per_object, unit: seconds, labels: [bound], meaning: "`controller_cpu` per created object."}
     - {name: controller_peak_memory, unit: bytes, labels: [bound], meaning: "Highest resident memory in any scrape."}
     - {name: controller_peak_queue_depth, unit: count, labels: [bound], meaning: "Highest work queue depth in any scrape."}
@@ -68,6 +70,17 @@
     - {name: controller_reconciles, unit: count, labels: [bound], meaning: "Reconciles of a controller-runtime controller."}
     - {name: controller_reconcile_errors, unit: count, labels: [bound], meaning: "Reconciles that returned an error."}
     - {name: controller_requests_per_object, unit: requests, labels: [bound], meaning: "API requests of the controller's process per created object."}
+    - {name: controller_conflicts_per_object, unit: requests, labels: [bound], meaning: "The requests among them with the status 409."}
+    - {name: controller_api_calls_per_object, unit: requests, labels: [verb, resource, code, bound], meaning: "The same requests by type. Without an audit log, `verb` is the HTTP method, and `resource` is absent. A threshold without `code` sums the statuses."}
+    - {name: controller_reconciles_per_object, unit: count, labels: [bound], meaning: "`controller_reconciles` per created object."}
+    - {name: controller_bottleneck, unit: count, labels: [cause, queue], meaning: "1 for the [cause of a slow controller](../guides/controller-bottlenecks.md), if the data decide."}
+    - {name: controller_bottleneck_candidate, unit: count, labels: [cause, queue], meaning: "1 for each possible cause, if the data do not decide."}
+    - {name: controller_rate_limiter_wait, unit: seconds, meaning: "Mean time that a request of the controller waited for its client-side rate limiter."}
+    - {name: queue_adds, unit: per-second, labels: [queue], meaning: "Items added to a work queue of the controller. Only active queues have the `queue_` metrics."}
+    - {name: queue_wait, unit: seconds, labels: [queue], meaning: "Mean time that an item waited for a worker."}
+    - {name: queue_work, unit: seconds, labels: [queue], meaning: "Mean time of a reconcile."}
+    - {name: queue_busy_workers, unit: count, labels: [queue], meaning: "Mean number of busy workers: the time in reconciles per second."}
+    - {name: queue_max_workers, unit: count, labels: [queue], meaning: "The number of workers. Only controller-runtime reports it."}
     - {name: idle_changes, unit: count, labels: [bound, class], meaning: "Watch events of the objects during `idle`, per object and minute."}
     - {name: idle_reconciles, unit: count, labels: [bound], meaning: "Reconciles during `idle`, per object and minute. Needs `metrics`."}
     - {name: idle_writes, unit: requests, labels: [bound], meaning: "POST, PUT, PATCH and DELETE requests of the controller's process during `idle`, per object and minute. Needs `metrics`."}
@@ -92,7 +105,7 @@
     - {name: create_to_run, in: [distributions], labels: [measurement, definition, set], meaning: "Time from the creation of a pod until its containers run. Only with the definition `watch-2026`."}
     - {name: pods, unit: objects, labels: [measurement, definition, set], meaning: "Pods that `PodStartupLatency` observed."}
     - {name: pods_without_times, unit: objects, labels: [measurement, definition, set, transition], meaning: "Pods without a sample in the distribution that `transition` names."}
-    - {name: untimed_upper_bound, unit: seconds, labels: [measurement, definition, set, transition], meaning: "A latency that none of those pods has exceeded. Thresholds use it as a [bound](../guides/thresholds.md#uncertainty)."}
+    - {name: untimed_upper_bound, unit: seconds, labels: [measurement, definition, set, transition], meaning: "A latency that none of those pods has exceeded. Thresholds use it as a [bound](../result.md#bounds)."}
     - {name: pods_never_ran, unit: objects, labels: [measurement, definition], meaning: "Pods that never ran. Absent if it is 0."}
     - {name: threshold, unit: seconds, labels: [measurement, definition, percentile], meaning: "The test config's threshold on `pod_startup`."}
     - {name: create_to_start, in: [distributions], labels: [measurement, method, definition], meaning: "Time from the creation of a Job to its start."}
