@@ -77,8 +77,9 @@ impl Cluster {
 
     #[track_caller]
     fn run(&self, flags: &[&str], keys: &[&Value], exit_code: i32) -> Value {
-        let count = json!({"count": COUNT});
-        let output = self.execute(&[&["run"], flags].concat(), &[keys, &[&count]].concat());
+        // With a rate, a pause of the machine would delay the last create, and make the run inconclusive.
+        let arrivals = json!({"count": COUNT, "rate": 0});
+        let output = self.execute(&[&["run"], flags].concat(), &[keys, &[&arrivals]].concat());
         output.assert_exit_code(exit_code);
         self.kperf.json("r.json")
     }
