@@ -348,20 +348,22 @@ fn object_that_is_ready_before_a_milestone_has_no_latency_for_that_interval() {
         ("configmaps", "/labels/kperf-host-batch"),
         |client, path| {
             client.merge_patch(path, &json!({"data": {"first": "yes"}}))?;
-            thread::sleep(DELAY);
+            // Events that a paused run reads together have no order.
+            thread::sleep(Duration::from_secs(2));
             client
                 .merge_patch(path, &json!({"data": {"second": "yes"}}))
                 .map(drop)
         },
     );
-    let file = |milestone: &str, ready: &str| {
+    let file = |milestone: &str, ready: &str, lifetime: &str| {
         json!({
             "manifest": config_map(), "milestones": [{"name": "synced", "field": milestone}], "ready": {"field": ready},
             "thresholds": ["synced_to_ready max < 1m"],
-            "lifetime": "3s",
+            "lifetime": lifetime,
         })
     };
-    let report = cluster.run(&[], &[&file("/data/second", "/data/first")], 3);
+    // The ready objects must exist until the second patch.
+    let report = cluster.run(&[], &[&file("/data/second", "/data/first", "5s")], 3);
     assert_eq!(counts(&report, "synced_to_ready"), (0, COUNT));
     assert_delayed(&report, "create_to_synced");
     assert_finding(
@@ -369,6 +371,6 @@ fn object_that_is_ready_before_a_milestone_has_no_latency_for_that_interval() {
         "not-measured",
         "3 of 3 objects reached `ready` before `synced`",
     );
-    let report = cluster.run(&[], &[&file("/data/first", "/data/second")], 0);
+    let report = cluster.run(&[], &[&file("/data/first", "/data/second", "0s")], 0);
     assert_eq!(counts(&report, "synced_to_ready"), (COUNT, 0));
 }
