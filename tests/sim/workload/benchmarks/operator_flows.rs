@@ -26,6 +26,13 @@ pub(super) fn flow(script: &Value, keys: &Value) -> (Testbed, WidgetController) 
     (testbed, controller)
 }
 
+/// Like [`flow`], but creates the 20 Widgets at once. A pause of the machine can make a paced run inconclusive.
+fn unpaced_flow(script: &Value, keys: &Value) -> (Testbed, WidgetController) {
+    let mut keys = keys.clone();
+    (keys["rate"], keys["count"], keys["duration"]) = (json!(0), json!(20), Value::Null);
+    flow(script, &keys)
+}
+
 #[track_caller]
 fn of_class<'a>(report: &'a Value, name: &str, class: &str) -> &'a Value {
     let mut distributions = report["distributions"].as_array().unwrap().iter();
@@ -168,7 +175,7 @@ fn stalled_objects_are_unfinished_and_name_their_milestone_and_reason() {
 #[test]
 fn failures_fail_the_run_unless_a_threshold_allows_them() {
     let keys = json!({"failed": [{"condition": "Ready", "equals": false}], "timeout": "10m"});
-    let (testbed, _controller) = flow(&json!({"fail": "0 10"}), &keys);
+    let (testbed, _controller) = unpaced_flow(&json!({"fail": "0 10"}), &keys);
     for (threshold, exit_code) in [
         ("create_to_ready p50 < 1m", 3),
         ("objects_failed <= 1", 3),
@@ -189,7 +196,7 @@ fn failures_fail_the_run_unless_a_threshold_allows_them() {
 fn limit_on_failures_applies_to_all_classes_together() {
     let classes = json!([{"name": "a", "variables": {"size": "a"}}, {"name": "b", "variables": {"size": "b"}}]);
     let keys = json!({"failed": {"condition": "Ready", "equals": false}, "classes": classes});
-    let (mut testbed, _controller) = flow(&json!({"fail": "0 1"}), &keys);
+    let (mut testbed, _controller) = unpaced_flow(&json!({"fail": "0 1"}), &keys);
     testbed.file["manifest"]["metadata"]["name"] = json!("$size-$index");
     testbed.run("run", &["--threshold=objects_failed <= 3"], 3);
     testbed.run("run", &["--threshold=objects_failed <= 4"], 0);
@@ -375,7 +382,7 @@ fn flow_updates_each_object_before_its_lifetime() {
 
 #[test]
 fn skipped_milestone_is_neither_slow_nor_silent() {
-    let (testbed, _controller) = flow(
+    let (testbed, _controller) = unpaced_flow(
         &json!({}),
         &json!({"milestones": [{"name": "bound", "condition": "Bound"}]}),
     );
