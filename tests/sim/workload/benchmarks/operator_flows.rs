@@ -123,11 +123,11 @@ fn healthy_flow_passes_and_deletes_objects_while_others_arrive() {
 fn each_class_has_its_own_delays_and_lifetime() {
     let script = json!({"schedule-ms": "$schedule", "ready-ms": "$ready"});
     let classes = json!([
-        {"name": "queued", "shares": 3, "variables": {"size": "small", "schedule": 1500}},
-        {"name": "starting", "lifetime": "2s", "variables": {"size": "large", "ready": 1500}},
+        {"name": "queued", "shares": 3, "variables": {"size": "small", "schedule": 3500}},
+        {"name": "starting", "lifetime": "3s", "variables": {"size": "large", "ready": 3000}},
     ]);
-    let keys = json!({"variables": {"schedule": 0, "ready": 0}, "classes": classes, "duration": null, "count": 20});
-    let (mut testbed, _controller) = flow(&script, &keys);
+    let keys = json!({"variables": {"schedule": 0, "ready": 0}, "classes": classes});
+    let (mut testbed, _controller) = unpaced_flow(&script, &keys);
     testbed.file["manifest"]["metadata"]["name"] = json!("$size-$index");
     testbed.file["thresholds"] = json!([r#"scheduled_to_ready{class="queued"} max < 1s"#]);
     let (_, report) = testbed.run("run", &[], 0);
@@ -135,14 +135,17 @@ fn each_class_has_its_own_delays_and_lifetime() {
     let latency = |name, class| of_class(&report, name, class);
     assert_eq!(counts(latency("create_to_ready", "queued")), (15, 0));
     assert_eq!(counts(latency("create_to_ready", "starting")), (5, 0));
-    assert!(millis(latency("create_to_scheduled", "queued"), "min_ns") >= 1500.0);
-    assert!(millis(latency("create_to_ready", "starting"), "min_ns") >= 1500.0);
+    assert!(millis(latency("create_to_scheduled", "queued"), "min_ns") >= 3500.0);
+    assert!(millis(latency("create_to_ready", "starting"), "min_ns") >= 3000.0);
     let [scheduling, starting] = ["create_to_scheduled", "scheduled_to_ready"]
         .map(|name| millis(latency(name, "starting"), "mean_ns"));
     assert!(scheduling < starting, "{scheduling}, {starting}");
+    // The large objects are ready first, so only their lifetime makes their deletes the last writes.
     let writes = writes(&testbed);
-    let last_delete = writes.last().unwrap();
-    assert_eq!((&*last_delete.0, &*last_delete.1), ("delete", "large-4"));
+    let mut last_writes = writes[writes.len() - 5..].to_vec();
+    last_writes.sort();
+    let deletes = (0..5).map(|index| ("delete".to_owned(), format!("large-{index}")));
+    assert_eq!(last_writes, Vec::from_iter(deletes), "{writes:?}");
 }
 
 #[test]
