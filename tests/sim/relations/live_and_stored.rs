@@ -144,7 +144,8 @@ fn window_in_a_ramp_up_passes_live_and_stored() {
     });
 }
 
-/// The first check of `flow` fails for 12 s, which ends its ramp-up. Most of its iterations succeed later.
+/// The first check of `flow` fails for about 15 s, which ends its ramp-up after 10 s. Most of its iterations succeed later.
+/// The workflows are chosen at random, so the 150 failures take 15 s with a standard deviation of 0.9 s.
 #[test]
 fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
     let path = "/api/v1/nodes/node-0";
@@ -156,9 +157,9 @@ fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
     })];
     steps.push(json!({"think": "1s"}));
     steps.extend((1..=6).map(|step| json!({"name": format!("later-{step}"), "path": path})));
-    let slow = json!([{"path": path}, {"think": "14s"}, {"name": "later", "path": path}]);
+    let slow = json!([{"path": path}, {"think": "18s"}, {"name": "later", "path": path}]);
     let requests = json!([{"name": "flow", "steps": steps}, {"name": "slow", "steps": slow}]);
-    let spec = json!({"rate": 20, "duration": "28s", "client": 400, "requests": requests});
+    let spec = json!({"rate": 20, "duration": "32s", "client": 400, "requests": requests});
     let kperf = kperf!();
     kperf.write(
         "load.yaml",
@@ -168,7 +169,7 @@ fn failed_start_of_one_of_two_workflows_fails_live_and_stored() {
         "run",
         "load.yaml",
         "--sim=nodes=1,pods=0",
-        "--sim-faults=respond=404:get:configmaps:120",
+        "--sim-faults=respond=404:get:configmaps:150",
         "--threshold=achieved_rate > 45 over 3s",
         "--output=live.json",
     ]);
