@@ -26,6 +26,10 @@ pub(super) fn find_candidates(values: &[f64]) -> Vec<usize> {
 /// Returns the split index with the largest divergence between the values before and after it. The right segment may
 /// end before the series does, because the series may return to its earlier level.
 fn best_split(values: &[f64]) -> usize {
+    // Equal values are split off two at a time, so the search below would take cubic time for a constant metric.
+    if values.array_windows().all(|[value, next]| value == next) {
+        return MIN_SEGMENT_LEN;
+    }
     // For each length of the left segment: the sum of the distances within it, and the sum of the distances to the
     // values after it.
     let mut within = vec![0.0];
