@@ -7,7 +7,7 @@ use kperf_cluster::{
     Operation, OperationType, SETUP_LABEL, Session,
     access::ledger::Creations,
     add_label,
-    api::{ApiFailure, Code, Resource},
+    api::{ApiFailure, Code, Resource, backoff::Backoff},
     session::{
         bulk::{BulkOptions, BulkOutcome, perform_all},
         cleanup::{Orphans, is_inaccessible, may_adopt},
@@ -32,7 +32,7 @@ const CRD_TIMEOUT: Duration = Duration::from_secs(60);
 /// A new RoleBinding may need this time to reach every API server.
 const BINDING_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-const READY_POLL_INTERVAL: Duration = Duration::from_millis(500);
+const READY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_millis(500));
 /// How often the cause of a delay is diagnosed, and the timeout of a diagnosis.
 const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(5);
 /// For this long after a CRD is established, kube-apiserver delays the creation of each of its objects by two seconds.
@@ -366,7 +366,7 @@ async fn wait_until_ready(
         let awaits_job = resource.is("batch", "jobs") && readiness::awaits_completion(readiness);
         let expires = awaits_job && manifest["spec"]["ttlSecondsAfterFinished"].is_number();
         let (mut cause, mut diagnosed_at) = (String::new(), Instant::now());
-        loop {
+        for attempt in 1.. {
             let object = match session.get(version, kind, namespace, name).await {
                 // The TTL controller has deleted the finished Job.
                 Err(failure) if failure.code == Code::NotFound && expires => break,
@@ -397,7 +397,7 @@ async fn wait_until_ready(
                 ));
             }
             listener.on_progress(&format!("setup: {status}"), 0, 0);
-            session.sleep(READY_POLL_INTERVAL).await?;
+            session.sleep(READY_BACKOFF.delay_after(attempt)).await?;
         }
     }
     Ok(())
