@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::anyhow;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use kperf_cluster::{
     Operation, OperationType, SETUP_LABEL, Session,
     access::ledger::Creations,
@@ -293,24 +294,7 @@ async fn create(
     let first = template.first();
     let resource = session.resource(&first.api_version, &first.kind).await?;
     let is_crd = first.kind == CRD_KIND;
-    // The copies to create: all but the run's namespace, and the namespaces and CRDs that already exist.
-    let mut indices: Vec<u64> = Vec::new();
-    for index in 0..template.count {
-        if is_crd || resource.is("", "namespaces") {
-            let manifest = template.render(index);
-            if !is_crd && name(&manifest) == run_namespace {
-                continue;
-            }
-            if exists(session, &resource, &manifest).await? {
-                let (kind, name) = (&first.kind, kperf_text::line(name(&manifest)));
-                listener.on_existing_object(format!(
-                    "{kind} {name} already exists; it is used unchanged, and is not deleted"
-                ));
-                continue;
-            }
-        }
-        indices.push(index);
-    }
+    let indices = copies_to_create(session, template, &resource, run_namespace, listener).await?;
     let count = indices.len() as u64;
     let options = BulkOptions {
         name: phase,
@@ -342,6 +326,38 @@ async fn create(
         }
     }
     Ok(count)
+}
+
+/// Returns the indices of all copies but the run's namespace, and the namespaces and CRDs that already exist.
+async fn copies_to_create(
+    session: &Session,
+    template: &ObjectTemplate,
+    resource: &Resource,
+    run_namespace: &str,
+    listener: &dyn SetupListener,
+) -> Result<Vec<u64>, ApiFailure> {
+    let (kind, is_namespace) = (&template.first().kind, resource.is("", "namespaces"));
+    if !is_namespace && kind != CRD_KIND {
+        return Ok(Vec::from_iter(0..template.count));
+    }
+    let check = |index: u64| async move {
+        let manifest = template.render(index);
+        if is_namespace && name(&manifest) == run_namespace {
+            return Ok(None);
+        }
+        if !exists(session, resource, &manifest).await? {
+            return Ok(Some(index));
+        }
+        let name = kperf_text::line(name(&manifest));
+        listener.on_existing_object(format!(
+            "{kind} {name} already exists; it is used unchanged, and is not deleted"
+        ));
+        Ok(None)
+    };
+    let checks = stream::iter(0..template.count).map(check);
+    let indices: Result<Vec<_>, ApiFailure> =
+        checks.buffered(MAX_IN_FLIGHT as usize).try_collect().await;
+    Ok(indices?.into_iter().flatten().collect())
 }
 
 async fn wait_until_ready(
