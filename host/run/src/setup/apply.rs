@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::anyhow;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use kperf_cluster::{
     Operation, OperationType, SETUP_LABEL, Session,
     access::ledger::Creations,
@@ -340,24 +340,29 @@ async fn copies_to_create(
     if !is_namespace && kind != CRD_KIND {
         return Ok(Vec::from_iter(0..template.count));
     }
+    let copies: Vec<u64> = (0..template.count)
+        .filter(|index| !is_namespace || name(&template.render(*index)) != run_namespace)
+        .collect();
     let check = |index: u64| async move {
         let manifest = template.render(index);
-        if is_namespace && name(&manifest) == run_namespace {
-            return Ok(None);
-        }
-        if !exists(session, resource, &manifest).await? {
-            return Ok(Some(index));
-        }
-        let name = kperf_text::line(name(&manifest));
-        listener.on_existing_object(format!(
-            "{kind} {name} already exists; it is used unchanged, and is not deleted"
-        ));
-        Ok(None)
+        let is_existing = exists(session, resource, &manifest).await;
+        (index, manifest, is_existing)
     };
-    let checks = stream::iter(0..template.count).map(check);
-    let indices: Result<Vec<_>, ApiFailure> =
-        checks.buffered(MAX_IN_FLIGHT as usize).try_collect().await;
-    Ok(indices?.into_iter().flatten().collect())
+    let mut checks = stream::iter(copies)
+        .map(check)
+        .buffered(MAX_IN_FLIGHT as usize);
+    let mut indices = Vec::new();
+    while let Some((index, manifest, is_existing)) = checks.next().await {
+        if is_existing? {
+            let name = kperf_text::line(name(&manifest));
+            listener.on_existing_object(format!(
+                "{kind} {name} already exists; it is used unchanged, and is not deleted"
+            ));
+        } else {
+            indices.push(index);
+        }
+    }
+    Ok(indices)
 }
 
 async fn wait_until_ready(
