@@ -34,6 +34,8 @@ const CRD_TIMEOUT: Duration = Duration::from_secs(60);
 const BINDING_DELAY: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const READY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(25), Duration::from_millis(500));
+/// Without a `Ready` condition, any status makes a custom resource ready, so a frequent poll would accept a partial first status.
+const FIRST_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the cause of a delay is diagnosed, and the timeout of a diagnosis.
 const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(5);
 /// For this long after a CRD is established, kube-apiserver delays the creation of each of its objects by two seconds.
@@ -418,7 +420,11 @@ async fn wait_until_ready(
                 ));
             }
             listener.on_progress(&format!("setup: {status}"), 0, 0);
-            session.sleep(READY_BACKOFF.delay_after(attempt)).await?;
+            let delay = match has_status.get() {
+                Some(true) => FIRST_STATUS_POLL_INTERVAL,
+                _ => READY_BACKOFF.delay_after(attempt),
+            };
+            session.sleep(delay).await?;
         }
     }
     Ok(())
