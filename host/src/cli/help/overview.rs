@@ -37,7 +37,7 @@ const EXAMPLES: &str = "Examples:
   kperf-host new load
   kperf-host run load.yaml --sim
 
-Without --sim, the target is your current kubectl context.";
+Without a target flag, the target is your current kubectl context.";
 
 const FOOTER: &str =
     "Use `kperf-host COMMAND -h` for a command's flags, and --help for exit codes.";
