@@ -22,7 +22,7 @@ const WORK_TOLERANCE: f64 = 0.05;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The kperf binary. Install it with `go install github.com/Azure/kperf/cmd/kperf@v0.3.5`.
+    /// The kperf binary. Install it with `go install github.com/Azure/kperf/cmd/kperf@v0.3.7`.
     #[arg(value_name = "KPERF")]
     go_kperf: Option<PathBuf>,
     /// The k6 binary.
