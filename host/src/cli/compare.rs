@@ -257,8 +257,8 @@ pub struct CompareArgs {
     /// Without a measure, the tolerance applies to every measure except `failed`. The measures are together (overall
     /// latency), p50, p99, mean, failed, rate, cpu, memory, throughput and requests, and cost and score for the
     /// metrics of a benchmark. For `failed` the tolerance is absolute: 'failed 1%' allows one more failure per 100
-    /// requests, which is the default in a gate. Other percentiles such as p90, min, max, and the informational measures cores, etcd-cpu, size and value
-    /// affect the result only if a tolerance names them. Repeatable.
+    /// requests, which is the default in a gate. Other percentiles such as p90, min, max, and the informational
+    /// measures cores, etcd-cpu, size, growth and value affect the result only if a tolerance names them. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT")]
     pub tolerances: Vec<Tolerance>,
     /// Exit with code 3 if a regression cannot be ruled out.

@@ -162,7 +162,7 @@ pub struct EngineArgs {
     )]
     pub deadline: Duration,
     /// Maximum time to wait for in-flight requests after the last send; requests without a response by then fail
-    /// [default: each request has until its --deadline].
+    /// [default: each request has until its --deadline, and workflows have 30 s].
     #[arg(long, value_name = "TIME", value_parser = parse_seconds_or_duration, hide_short_help = true)]
     pub drain: Option<Duration>,
     #[command(flatten)]
