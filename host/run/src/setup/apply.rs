@@ -45,6 +45,7 @@ const NEW_CRD_PERIOD: Duration = Duration::from_secs(5);
 pub trait SetupListener: Sync {
     /// `done` and `total` count the objects of the whole set-up. Both are 0 for a wait.
     fn on_progress(&self, status: &str, done: u64, total: u64);
+    /// Called once for all existing copies of a manifest.
     fn on_existing_object(&self, message: String);
     /// Called for each manifest, even if the creation has failed.
     fn on_created(&self, _options: &BulkOptions, _outcome: &BulkOutcome) {}
@@ -353,16 +354,25 @@ async fn copies_to_create(
     let mut checks = stream::iter(copies)
         .map(check)
         .buffered(MAX_IN_FLIGHT as usize);
-    let mut indices = Vec::new();
+    let (mut indices, mut existing) = (Vec::new(), Vec::new());
     while let Some((index, manifest, is_existing)) = checks.next().await {
         if is_existing? {
-            let name = kperf_text::line(name(&manifest));
-            listener.on_existing_object(format!(
-                "{kind} {name} already exists; it is used unchanged, and is not deleted"
-            ));
+            existing.push(kperf_text::line(name(&manifest)));
         } else {
             indices.push(index);
         }
+    }
+    match existing.as_slice() {
+        [] => {}
+        [name] => listener.on_existing_object(format!(
+            "{kind} {name} already exists; it is used unchanged, and is not deleted"
+        )),
+        names => listener.on_existing_object(format!(
+            "{} of {} {} already exist; they are used unchanged, and are not deleted",
+            names.len(),
+            template.count,
+            if is_namespace { "namespaces" } else { "CRDs" }
+        )),
     }
     Ok(indices)
 }

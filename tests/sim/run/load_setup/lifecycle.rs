@@ -68,6 +68,23 @@ fn keeps_objects_on_request_and_reuses_an_existing_crd() {
 }
 
 #[test]
+fn existing_copies_of_a_namespace_share_one_message() {
+    let fixture = Fixture::start();
+    for name in ["team-1", "team-2"] {
+        let namespace =
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+        let response = fixture.client.post("/api/v1/namespaces", &namespace);
+        response.unwrap().error_for_status().unwrap();
+    }
+    let setup =
+        "[{count: 4, manifest: {apiVersion: v1, kind: Namespace, metadata: {name: team-$index}}}]";
+    fixture.write_profile(setup, "total: 1", GET_VERSION);
+    let output = fixture.cli().run("run profile.yaml").assert_exit_code(0);
+    output.assert_stderr_contains(&["2 of 4 namespaces already exist; they are used unchanged"]);
+    assert!(!output.stderr.contains("already exists"), "{output:?}");
+}
+
+#[test]
 fn existing_object_fails_the_setup_and_is_not_deleted() {
     let fixture = Fixture::start();
     fixture.create_map("mine-1");
