@@ -86,6 +86,21 @@ pub fn wrap_for_stderr(text: &str) -> String {
     stderr_width().map_or_else(|| text.to_owned(), |width| wrap_lines(text, width))
 }
 
+/// Truncates a line to the width of the terminal on standard error, less `margin` columns. A truncated line ends with `…`.
+#[must_use]
+pub fn truncate_for_stderr(line: &str, margin: usize) -> String {
+    let width = stderr_width().unwrap_or(usize::MAX);
+    truncate_line(line, width.saturating_sub(margin))
+}
+
+fn truncate_line(line: &str, width: usize) -> String {
+    if line.chars().count() <= width {
+        return line.to_owned();
+    }
+    let kept = line.chars().take(width.saturating_sub(1));
+    kept.chain(['…']).collect()
+}
+
 fn stderr_width() -> Option<usize> {
     // `window_size` measures the controlling terminal, and this call fails for any other file.
     unistd::tcgetpgrp(io::stderr()).ok()?;

@@ -59,3 +59,9 @@ fn wrapping_cannot_forge_threshold_row_or_ci_command() {
         "the plugin reported\n  \"PASS\" all thresholds\n  :\u{fffd}error::x"
     );
 }
+
+#[test]
+fn truncated_line_ends_with_ellipsis() {
+    assert_eq!(truncate_line("p99 ≤ 1 s", 9), "p99 ≤ 1 s");
+    assert_eq!(truncate_line("p99 ≤ 10 s", 9), "p99 ≤ 10…");
+}

@@ -23,6 +23,7 @@ const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
 const MAX_SHOWN_TRACKERS: usize = 8;
 const MAX_STEP_BYTES: usize = 200;
+const BAR_WIDTH: usize = 10;
 
 pub(crate) struct ProgressDisplay {
     warnings: WarningPrinter,
@@ -168,12 +169,25 @@ impl ProgressState {
         trackers.take(MAX_SHOWN_TRACKERS).collect()
     }
 
-    fn lines(&self) -> Vec<String> {
-        let step = match (self.step.as_str(), self.total) {
+    /// Formats the current step. Only a step with a total has a count and a bar.
+    fn step_line(&self, with_bar: bool) -> Option<String> {
+        let done = self.done();
+        match (self.step.as_str(), self.total) {
             ("", _) => None,
             (step, 0) => Some(format!("benchmark: {step}")),
-            (step, total) => Some(format!("benchmark: {step} {}/{total}", self.done())),
-        };
+            (step, total) if with_bar => {
+                let ratio = done.min(total) as f64 / total as f64;
+                let bar = "=".repeat((ratio * BAR_WIDTH as f64) as usize);
+                Some(format!(
+                    "benchmark [{bar:BAR_WIDTH$}] {step} {done}/{total}"
+                ))
+            }
+            (step, total) => Some(format!("benchmark: {step} {done}/{total}")),
+        }
+    }
+
+    fn lines(&self) -> Vec<String> {
+        let step = self.step_line(false);
         let trackers = self.shown_trackers().into_iter().filter_map(|tracker| {
             let (seen, reached) = tracker.progress();
             (seen > 0).then(|| format!("  {}: {reached}", tracker.name()))
@@ -193,10 +207,7 @@ impl Bars {
     fn new() -> Self {
         let multi_progress = MultiProgress::new();
         Self {
-            step: Bar::in_group(
-                &multi_progress,
-                "benchmark [{bar:10}] {pos}/{len} {wide_msg}",
-            ),
+            step: Bar::in_group(&multi_progress, "{wide_msg}"),
             multi_progress,
             trackers: Mutex::default(),
         }
@@ -206,9 +217,8 @@ impl Bars {
         for message in state.messages.drain(..) {
             self.step.print_message(&message);
         }
-        self.step.set_total(state.total);
-        self.step.set_done(state.done());
-        self.step.set_text(&state.step);
+        let step = state.step_line(true);
+        self.step.set_text(step.as_deref().unwrap_or("benchmark"));
         let mut bars = self.trackers.lock();
         let trackers = state.shown_trackers();
         while bars.len() > trackers.len() {
@@ -217,14 +227,10 @@ impl Bars {
             }
         }
         while bars.len() < trackers.len() {
-            bars.push(Bar::in_group(
-                &self.multi_progress,
-                "  {prefix}: {wide_msg}",
-            ));
+            bars.push(Bar::in_group(&self.multi_progress, "  {wide_msg}"));
         }
         for (bar, tracker) in bars.iter().zip(trackers) {
-            bar.set_name(tracker.name());
-            bar.set_text(&tracker.progress().1);
+            bar.set_text(&format!("{}: {}", tracker.name(), tracker.progress().1));
         }
     }
 }

@@ -4,6 +4,9 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use kperf_process::terminal;
 use kperf_text::line;
 
+/// The columns before the text, for a spinner or an indentation.
+const TEXT_MARGIN: usize = 2;
+
 /// A progress bar on standard error, shown until [`Bar::finish`].
 #[derive(Clone, Debug)]
 pub struct Bar(ProgressBar);
@@ -31,9 +34,11 @@ impl Bar {
         self.0.set_prefix(line(text));
     }
 
-    /// Sets `{wide_msg}` of the template, which is truncated to the width of the terminal.
+    /// Sets `{wide_msg}` of the template, which is truncated to the width of the terminal. After a margin that is wider than
+    /// [`TEXT_MARGIN`], indicatif truncates the text further, without an ellipsis.
     pub fn set_text(&self, text: &str) {
-        self.0.set_message(line(text));
+        let text = terminal::truncate_for_stderr(&line(text), TEXT_MARGIN);
+        self.0.set_message(text);
     }
 
     pub fn set_done(&self, done: u64) {

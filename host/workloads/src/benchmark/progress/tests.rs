@@ -19,3 +19,18 @@ fn step_progress_excludes_unfinished_bulk_actions() {
         ["benchmark: create pods 1000/1000"]
     );
 }
+
+#[test]
+fn bar_needs_a_total_and_count_follows_the_step() {
+    let display = ProgressDisplay::new(false, WarningPrinter::default());
+    let line = |step: &str, done: u64, total: u64| {
+        display.set_step(step, done, total);
+        display.state.lock().step_line(true).unwrap()
+    };
+    assert_eq!(line("warm-up", 0, 0), "benchmark: warm-up");
+    assert_eq!(
+        line("backlog 17, ready", 13, 30),
+        "benchmark [====      ] backlog 17, ready 13/30"
+    );
+    assert_eq!(line("churn", 9, 3), "benchmark [==========] churn 9/3");
+}
