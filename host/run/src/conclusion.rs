@@ -17,7 +17,7 @@ use kperf_results::{
 
 use super::{
     Invocation, Measured, Run, evaluate_thresholds,
-    job::RunOutcome,
+    job::{Mode, RunOutcome},
     local_control_plane, server_warnings,
     workload::{ActiveRun, Measurement, RunState},
 };
@@ -189,12 +189,16 @@ impl Run {
                 is_exported,
             });
             (exit, None)
-        } else if measured.is_dry_run {
+        } else if measured.mode != Mode::Execute {
             let exit = conclude_dry_run(&mut report, inputs, invocation);
-            // A dry run has no result line.
-            let summary = Summary {
-                result: None,
-                ..Summary::from_report(&report, on_stderr, &invocation.warnings)
+            let summary = if measured.mode == Mode::Validate && exit == Exit::Success {
+                Summary::from_findings(&report, on_stderr, &invocation.warnings)
+            } else {
+                // A dry run has no result line.
+                Summary {
+                    result: None,
+                    ..Summary::from_report(&report, on_stderr, &invocation.warnings)
+                }
             };
             (
                 exit.with_outputs(export(report, summary, self.exporters, invocation)),

@@ -8,7 +8,11 @@ use kperf_process::exit_code::{Exit, ExitError};
 use kperf_report::Report;
 
 use super::{
-    Run, cleanup::CleanupOutcome, exit_hooks::ExitHook, job::Job, preview::DryRun,
+    Run,
+    cleanup::CleanupOutcome,
+    exit_hooks::ExitHook,
+    job::{Job, Mode},
+    preview::DryRun,
     target::RunTarget,
 };
 use crate::output::live_progress::LiveView;
@@ -98,8 +102,8 @@ pub struct Measured {
     pub exit: Exit,
     /// The requests that were allowed only because the target is a simulator.
     pub missing_grants: MissingGrants,
-    /// Whether the report is that of a benchmark's dry run.
-    pub is_dry_run: bool,
+    /// Only a benchmark has a report in a dry run or a validation.
+    pub mode: Mode,
 }
 
 impl From<Report> for Measured {
@@ -110,7 +114,7 @@ impl From<Report> for Measured {
             has_all_requests: false,
             exit: Exit::Success,
             missing_grants: MissingGrants::default(),
-            is_dry_run: false,
+            mode: Mode::Execute,
         }
     }
 }

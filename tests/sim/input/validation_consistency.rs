@@ -203,3 +203,15 @@ fn validate_only_warns_if_a_flag_can_add_the_component() {
     let text = preview.assert_exit_code(0).text();
     assert!(!text.contains(expected), "{text}");
 }
+
+#[test]
+fn validate_prints_the_plan_without_a_target_or_a_conclusion() {
+    let kperf = kperf!();
+    kperf.write("o.yaml", OPERATOR);
+    let output = kperf.run(&["validate", "o.yaml"]).assert_exit_code(0);
+    output.assert_stderr_contains(&["o.yaml: valid"]);
+    assert!(output.stdout.contains("Notes\n"), "{output:?}");
+    for text in ["Target", "Conclusion", "nothing was"] {
+        assert!(!output.text().contains(text), "{output:?}");
+    }
+}

@@ -9,9 +9,12 @@ use std::{
 };
 
 use kperf_report::Report;
-use kperf_results::terminal_summary::{ResultLine, Style, render_report};
+use kperf_results::{
+    names::code,
+    terminal_summary::{Layout, ResultLine, Style, render_report, write_findings},
+};
 use parking_lot::Mutex;
-use run_result::RunResult;
+use run_result::{RunResult, relevant_findings};
 
 use super::{
     is_stderr_terminal, print_sanitised, report_failure, state::TERMINAL, warnings::WarningPrinter,
@@ -59,6 +62,23 @@ impl Summary {
         Self {
             text: render_report(report, style(on_stderr)),
             result: Some(ResultLine::from_report(report)),
+            on_stderr,
+        }
+    }
+
+    /// Has only the warnings and the notes, for a validation, which has no target and no result.
+    pub fn from_findings(report: &Report, on_stderr: bool, warnings: &WarningPrinter) -> Self {
+        warnings.record_findings(report);
+        let mut out = Layout::new(style(on_stderr));
+        let mut findings = match out.is_verbose() {
+            true => Vec::from_iter(&report.findings),
+            false => relevant_findings(report).collect(),
+        };
+        findings.retain(|finding| finding.code != code::BENCHMARK_PASSED);
+        write_findings(findings, RunResult::of(report), &mut out);
+        Self {
+            text: out.into_text(),
+            result: None,
             on_stderr,
         }
     }

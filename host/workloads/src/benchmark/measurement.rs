@@ -229,7 +229,7 @@ impl Measurement for BenchmarkMeasurement {
         Ok(Some(Measured {
             exit,
             missing_grants,
-            is_dry_run: benchmark.is_dry_run(),
+            mode: benchmark.mode,
             ..report.into()
         }))
     }
