@@ -320,28 +320,8 @@ fn conclude_cleanup(
     for note in &report.notes {
         findings.push(Finding::info(code::CLEANUP_NOTE, note));
     }
-    if report.leftover_count > 0 {
-        // Other objects may only be waiting for their turn.
-        let example = report
-            .leftovers
-            .iter()
-            .min_by_key(|leftover| !leftover.is_blocker);
-        let example = example.map_or_else(String::new, |leftover| {
-            format!(
-                " ({})",
-                kperf_text::one_line(&leftover.to_string(), MAX_REASON_BYTES)
-            )
-        });
-        // After an error, the cleanup may end before its timeout.
-        let limit = if report.errors.is_empty() {
-            format!(" within {:.0} s", timeout.as_secs_f64())
-        } else {
-            String::new()
-        };
-        let message = format!(
-            "cannot delete {} of the run{limit}{example}; run {cleanup_command} to retry",
-            kperf_text::count(report.leftover_count, "object"),
-        );
+    if let Some(leftovers) = describe_leftovers(report, timeout) {
+        let message = format!("{leftovers}; run {cleanup_command} to retry");
         findings.push(Finding::error(code::CLEANUP_LEFT, message));
     } else if !report.is_complete() {
         let message = format!(
@@ -355,6 +335,34 @@ fn conclude_cleanup(
         has_leftovers: !report.is_complete(),
         load_object_count: report.errors.is_empty().then_some(report.load_object_count),
     }
+}
+
+/// Returns the number of leftover objects with the main blocker, or `None` if no object is known to remain.
+pub(super) fn describe_leftovers(report: &CleanupReport, timeout: Duration) -> Option<String> {
+    if report.leftover_count == 0 {
+        return None;
+    }
+    // Other objects may only be waiting for their turn.
+    let example = report
+        .leftovers
+        .iter()
+        .min_by_key(|leftover| !leftover.is_blocker);
+    let example = example.map_or_else(String::new, |leftover| {
+        format!(
+            " ({})",
+            kperf_text::one_line(&leftover.to_string(), MAX_REASON_BYTES)
+        )
+    });
+    // After an error, the cleanup may end before its timeout.
+    let limit = if report.errors.is_empty() {
+        format!(" within {:.0} s", timeout.as_secs_f64())
+    } else {
+        String::new()
+    };
+    let objects = kperf_text::count(report.leftover_count, "object");
+    Some(format!(
+        "cannot delete {objects} of the run{limit}{example}"
+    ))
 }
 
 pub fn print_cleanup_report(report: &CleanupReport, run: &RunId, live: &LiveView) {
@@ -371,6 +379,13 @@ pub fn print_cleanup_report(report: &CleanupReport, run: &RunId, live: &LiveView
         .leftovers
         .iter()
         .for_each(|leftover| print(format!("leftover: {leftover}")));
+    let named = report.leftovers.len() as u64;
+    if let more @ 1.. = report.leftover_count.saturating_sub(named) {
+        print(format!(
+            "and {}",
+            kperf_text::count(more, "more leftover object")
+        ));
+    }
     report
         .errors
         .iter()

@@ -6,12 +6,12 @@ use kperf_cluster::{
     RunId,
     api::{ApiFailure, Cluster, Code},
     provisioning::nodepool::{self, ClaimedPool, PoolEvent, PoolOptions},
-    session::cleanup::{self, RunObjects},
+    session::cleanup::{self, CleanupReport, RunObjects},
 };
 use kperf_engine::StopSignal;
 use kperf_pods::runner_group::delete_namespace;
 
-use super::cleanup::{print_cleanup_report, with_progress};
+use super::cleanup::{describe_leftovers, print_cleanup_report, with_progress};
 use crate::output::{live_progress::LiveView, node_pool_progress};
 
 /// Without a `scope`, the whole cluster is searched.
@@ -41,7 +41,7 @@ pub async fn delete(
         report.errors.clear();
         report.notes.clear();
     }
-    print_cleanup_report(&report, run, live);
+    print_report(&report, run, timeout, live);
     // The run may be a runner group itself.
     let mut are_namespaces_deleted = true;
     for namespace in &report.runner_namespaces {
@@ -61,6 +61,14 @@ pub async fn delete(
         has_leftovers: has_failed_deletions || has_errors,
         needs_retry: has_failed_deletions || !has_only_denials,
         is_forbidden,
+    }
+}
+
+/// The caller of [`delete`] prints the next step.
+fn print_report(report: &CleanupReport, run: &RunId, timeout: Duration, live: &LiveView) {
+    print_cleanup_report(report, run, live);
+    if let Some(leftovers) = describe_leftovers(report, timeout) {
+        live.print_message(&format!("run {run}: {leftovers}"));
     }
 }
 
@@ -118,7 +126,7 @@ async fn delete_groups(
             cleanup::clean_up(cluster, &group.run, None, timeout, on_progress)
         })
         .await;
-        print_cleanup_report(&report, &group.run, live);
+        print_report(&report, &group.run, timeout, live);
         outcome.has_leftovers |= !report.is_complete();
         outcome.has_leftovers |=
             !delete_group_namespace(cluster, run, &group.namespace, timeout, live).await;

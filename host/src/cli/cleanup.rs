@@ -70,6 +70,7 @@ pub fn run(
         return Ok(Exit::Leftovers);
     }
     if outcome.has_leftovers {
+        live.print_message(&format!("run {id}: the cleanup is incomplete; fix the cause or raise --timeout, then repeat this command"));
         return Ok(Exit::Leftovers);
     }
     if !outcome.found_any {

@@ -254,6 +254,28 @@ fn cleanup_names_why_a_namespace_is_terminating() {
 }
 
 #[test]
+fn incomplete_cleanup_prints_the_total_and_the_next_step() {
+    let fixture = Fixture::start();
+    let setup = "[{count: 103, rate: 0, manifest: {apiVersion: v1, kind: ConfigMap, \
+        metadata: {name: c-$index, namespace: default, finalizers: [example.com/hold]}}}]";
+    fixture.write_profile(setup, "total: 1", GET_VERSION);
+    let run = fixture
+        .cli()
+        .run("run profile.yaml --keep")
+        .assert_exit_code(0)
+        .run_id();
+    fixture
+        .cli()
+        .run(&format!("cleanup --run {run} -n default --timeout 3s"))
+        .assert_exit_code(7)
+        .assert_stderr_contains(&[
+            "and 3 more leftover objects",
+            "cannot delete 103 objects of the run",
+            "raise --timeout, then repeat this command",
+        ]);
+}
+
+#[test]
 fn third_party_benchmark_needs_grants_in_the_namespaces_of_the_setup() {
     let fixture = Fixture::start();
     std::fs::copy(
