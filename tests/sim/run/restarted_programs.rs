@@ -314,6 +314,40 @@ fn loads_time_the_restart_in_reports_and_tables() {
 }
 
 #[test]
+fn kubeconfig_variable_has_the_programs_path_unless_the_file_defines_it() {
+    let script =
+        format!(r#"[ -s "$KUBECONFIG" ] && echo "$KUBECONFIG $CONFIG $*" >>starts; {SERVE}"#);
+    let program = json!({
+        "start": ["sh", "-c", script, "sh", "-kubeconfig=$kubeconfig", "$$kubeconfig"],
+        "env": {"CONFIG": "$kubeconfig"}, "ready": {"log": "up"}, "restartAt": "1s",
+    });
+    for declared in [None, Some("own.yaml")] {
+        let kperf = kperf!();
+        let mut file = profile(&program, "3s");
+        if let Some(path) = declared {
+            file["variables"] = json!({"kubeconfig": path});
+        }
+        kperf.write("test.yaml", &file.to_string());
+        for command in [
+            "validate test.yaml",
+            "run test.yaml --sim --allow=sh --dry-run",
+            "run test.yaml --sim --allow=sh",
+        ] {
+            let arguments = Vec::from_iter(command.split(' '));
+            kperf.run(&arguments).assert_exit_code(0);
+        }
+
+        let starts = starts(&kperf);
+        assert_eq!(starts.len(), 2, "{starts:?}");
+        for start in &starts {
+            let (environment, inputs) = start.split_once(' ').unwrap();
+            let path = declared.unwrap_or(environment);
+            assert_eq!(inputs, format!("{path} -kubeconfig={path} $kubeconfig"));
+        }
+    }
+}
+
+#[test]
 fn program_that_does_not_come_back_has_exited_early() {
     let crashing = shell(SERVE, "echo planted; exit 9");
     let mut hanging = shell(SERVE, "echo planted; sleep 600");

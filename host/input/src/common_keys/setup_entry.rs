@@ -42,6 +42,7 @@ pub const SETUP_KEYS: &[Key] = keys! {
     /// Instead of `file` or `manifest`: how long to wait, for example until an admission policy takes effect.
     "wait": Duration, one_of();
     /// A local program and its arguments, without a shell. It runs until the end of the cleanup, and requires `--allow`.
+    /// `$kubeconfig` is the path of the program's kubeconfig.
     "start": NonEmptyList(&String), one_of();
     /// With `start`: the component's name in the report. Defaults to the program's variable, or else its file name.
     "name": String;

@@ -16,8 +16,8 @@ use crate::{
 /// The keys that reject undefined variables themselves, or that contain scripts, secrets or free text.
 const SKIPPED_KEYS: &str =
     "variables experiment manifest request steps description placeholder command args script";
-/// Keys of strategic merge patches and of JSON schemas, and the ports of started programs.
-const DIRECTIVES: [&str; 4] = ["patch", "ref", "schema", "port"];
+/// Keys of strategic merge patches and of JSON schemas, and the variables of started programs.
+const DIRECTIVES: [&str; 5] = ["patch", "ref", "schema", "port", "kubeconfig"];
 /// Text with any of these parts is probably a script, which has its own variables.
 const SCRIPT_MARKERS: [&str; 8] = [
     "\n",

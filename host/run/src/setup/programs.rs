@@ -58,6 +58,9 @@ const IN_CLUSTER_VARIABLES: [&str; 3] = [
     "KUBERNETES_MASTER",
 ];
 
+/// `$kubeconfig` is the path in the program's `KUBECONFIG`, which is known only once the program starts.
+const KUBECONFIG_VARIABLE: &str = "kubeconfig";
+
 /// A program that has not queued any existing object by then ignores them. Its cache needs longer for more objects.
 const CACHE_SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 const CACHE_SYNC_TIMEOUT_PER_OBJECT: Duration = Duration::from_millis(2);
@@ -76,6 +79,8 @@ struct Program {
     written: ProgramSpec,
     /// With the ports, the namespace and the ID of the run.
     resolved: ProgramSpec,
+    /// Whether the file has its own variable `kubeconfig`, which takes precedence.
+    overrides_kubeconfig: bool,
     process: StartedProcess,
     certificate: ServingCertificate,
     existing_objects: u64,
@@ -198,12 +203,18 @@ impl Programs {
         kubeconfig: &str,
         log: &Path,
     ) -> anyhow::Result<()> {
-        let spec = &program.resolved;
         let ports = checks::claim_ports(&program.written)?;
         let directory = StateDirectory::create()?;
         let kubeconfig_path = directory.path().join("kubeconfig");
         write_private(&kubeconfig_path, kubeconfig)?;
         program.certificate.write(directory.path())?;
+        let mut spec = program.resolved.clone();
+        if !program.overrides_kubeconfig {
+            let value = Value::from(kubeconfig_path.to_string_lossy());
+            let values = Map::from_iter([(KUBECONFIG_VARIABLE.to_owned(), value)]);
+            let variables = Variables::declared(values);
+            spec = spec.map_texts(|text| variables.substitute_declared_text(text));
+        }
         let mut command = Command::new(path);
         command
             .args(&spec.arguments)
@@ -274,6 +285,7 @@ impl Program {
         Ok(Self {
             written: written.clone(),
             resolved,
+            overrides_kubeconfig: setup.variables.contains_key(KUBECONFIG_VARIABLE),
             process,
             certificate: ServingCertificate::issue()?,
             existing_objects: setup.existing_objects(written),

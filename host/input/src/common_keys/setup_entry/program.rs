@@ -44,7 +44,7 @@ const SAMPLE_PORT: u16 = 1;
 /// The measurement needs its baselines before the program is killed.
 const MIN_RESTART_TIME: Duration = Duration::from_secs(1);
 
-/// A program that the set-up starts. Its texts still refer to `$port(NAME)`, `$namespace` and `$run`.
+/// A program that the set-up starts. Its texts still refer to `$port(NAME)`, `$kubeconfig`, `$namespace` and `$run`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProgramSpec {
     /// The name of its component and its log.
