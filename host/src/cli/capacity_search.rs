@@ -55,10 +55,13 @@ fn to_request(args: &SearchArgs, invocation: &Invocation) -> Result<RunRequest, 
 }
 
 /// Describes the shared flags that have a special meaning in a search, and hides those that a search rejects.
+/// Like `run -h`, `search -h` shows `--allow` and omits the runners.
 fn adapt_shared_flag(arg: Arg) -> Arg {
     let (summary, details) = match arg.get_id().as_str() {
         "total" | "duration" | "live" | "allow_url" => return arg.hide(true),
-        "runners" => return arg.default_value("1"),
+        "allow" => return arg.hide_short_help(false),
+        "runner_image" | "local" => return arg.hide_short_help(true),
+        "runners" => return arg.default_value("1").hide_short_help(true),
         "thresholds" => (
             "Threshold that each step must pass, as for `run`",
             "An abort ends the step. Applies in addition to the file's thresholds [default: `response p99 < 1s` and \

@@ -175,7 +175,7 @@ pub struct RunArgs {
 /// Selects the shared flags that `run -h` shows. Most runs need no runners.
 fn select_for_short_help(arg: Arg) -> Arg {
     match arg.get_id().as_str() {
-        "observe" | "tolerances" => arg.hide_short_help(false),
+        "allow" | "observe" | "tolerances" => arg.hide_short_help(false),
         "runner_image" | "local" | "runners" => arg.hide_short_help(true),
         _ => arg,
     }

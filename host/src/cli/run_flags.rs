@@ -202,13 +202,14 @@ pub struct AllowArgs {
 
 #[derive(Args, Clone, Debug)]
 pub struct AllowProgramArgs {
-    /// Local program that a file may run (`start`, `before`, `after`, kube-burner hooks), named as in the file. Repeatable.
+    /// Local program that a file may run, such as a controller. Repeatable.
     ///
-    /// For `start`, a path is relative to the working directory.
+    /// Applies to `start`, `before`, `after` and kube-burner hooks. Name the program as in the file. For `start`, a path
+    /// is relative to the working directory.
     #[arg(
         long,
         value_name = "PROGRAM",
-        help_heading = "Plugins",
+        help_heading = "Run",
         hide_short_help = true
     )]
     pub allow: Vec<String>,

@@ -178,6 +178,14 @@ fn short_help_of_run_shows_gate_flags_instead_of_runner_flags() {
 }
 
 #[test]
+fn short_help_of_run_and_search_shows_allow() {
+    for command in ["run", "search"] {
+        let page = help(&kperf!(), &[command.to_owned()], "-h");
+        assert!(page.contains("--allow <PROGRAM>"), "{page}");
+    }
+}
+
+#[test]
 fn exit_codes_wrap_with_a_hanging_indent() {
     let page = help(&kperf!(), &[], "--help");
     let table = page.split("\nExit codes:\n").nth(1).unwrap();
