@@ -155,7 +155,7 @@ fn saturated_machine_prevents_a_pass_only_without_a_rate() {
             let output = kperf.run(&arguments);
             let text = Vec::from_iter(output.text().split_whitespace()).join(" ");
             assert_eq!(
-                text.contains("CPU limited the throughput"),
+                text.contains("CPU may have limited the throughput"),
                 is_limited,
                 "{pace}: {text}"
             );

@@ -1,4 +1,4 @@
-//! Detects when this machine has no CPU time to spare. That limits the results if the observed processes run on it too.
+//! Detects when this machine has no CPU time to spare. That may limit the results if the observed processes run on it too.
 //!
 //! The data comes from `/proc`, so other systems never count as saturated.
 
@@ -62,8 +62,8 @@ impl MachineCpu {
         // The first interval may have been saturated by the set-up.
         (saturated > INTERVAL && ratio >= MIN_SATURATED_RATIO).then(|| {
             let message = format!(
-                "this machine's CPU was saturated for {:.0}% of the measured period, so it has limited the results; \
-                 the load generator shares it with the processes under test; lower the load, or use more cores",
+                "this machine's CPU was saturated for {:.0}% of the measured period, which may have limited the results; \
+                 stop other processes, lower the load, or use more cores",
                 ratio * 100.0
             );
             Finding::warning(code::OBSERVE_MACHINE_CPU, message)

@@ -125,7 +125,7 @@ pub(super) enum MissingResults {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Obstacle {
     DifferentLoads,
-    /// The machine's CPU has capped the throughput, which can hide any difference between the variants.
+    /// The machine's CPU may have capped the throughput, which can hide any difference between the variants.
     MachineCpu,
     /// The scope of a tolerance that applies to no measured metric.
     UnusedTolerance(String),
@@ -139,7 +139,9 @@ impl Obstacle {
     pub(crate) fn with_remedy(&self) -> String {
         let remedy = match self {
             Self::DifferentLoads => "use only runs with the same load",
-            Self::MachineCpu => "set a rate that leaves CPU time idle, or use more cores",
+            Self::MachineCpu => {
+                "stop other processes, set a rate that leaves CPU time idle, or use more cores"
+            }
             Self::UnusedTolerance(_) => "measure such a metric, or remove the tolerance",
         };
         format!("{self}; {remedy}")
@@ -152,7 +154,7 @@ impl fmt::Display for Obstacle {
             Self::DifferentLoads => f.write_str(
                 "the runs differ in their rate or clients, so they cannot rule out a regression",
             ),
-            Self::MachineCpu => f.write_str("this machine's CPU limited the throughput, so the runs cannot rule out a regression"),
+            Self::MachineCpu => f.write_str("this machine's CPU may have limited the throughput, so the runs cannot rule out a regression"),
  Self::UnusedTolerance(scope) => {
                 write!(f, "the tolerance {scope} applies to no measured metric")
             }
