@@ -324,6 +324,38 @@ fn few_variants_are_side_by_side_and_remarks_appear_once() {
 }
 
 #[test]
+fn terminal_keeps_each_interval_on_one_line() {
+    let mut table = table_with_text(&["on"], "candidate");
+    let cell = &mut table["rows"][1]["cells"][0];
+    cell["interval"] = json!({"low": 0.0048, "high": 0.03});
+    cell["change"]["relative"] = json!(79);
+    cell["change"]["interval"] = json!({"low": 3.4, "high": 1449});
+    table["factors"].as_array_mut().unwrap().pop();
+    table["rows"].as_array_mut().unwrap().truncate(2);
+    table["columns"] = json!(vec![&table["columns"][0]; 10]);
+    for row in table["rows"].as_array_mut().unwrap() {
+        row["levels"].as_array_mut().unwrap().pop();
+        row["cells"] = json!(vec![&row["cells"][0]; 10]);
+    }
+    // The variants are side by side only if their columns fit.
+    for variants in [2, 6] {
+        let baseline = table["rows"][0].clone();
+        table["rows"]
+            .as_array_mut()
+            .unwrap()
+            .resize(variants, baseline);
+        let [terminal, ..] = render(&table);
+        for interval in ["12.0 ms +150/-60%", "(4.4× to 1450× higher)"] {
+            assert_eq!(terminal.matches(interval).count(), 10, "{terminal}");
+        }
+        assert!(
+            terminal.lines().all(|line| line.chars().count() <= 80),
+            "{terminal}"
+        );
+    }
+}
+
+#[test]
 fn markdown_has_the_hardware_and_the_effective_settings_of_named_values() {
     let kperf = kperf!();
     kperf.write("p.yaml", "version: 1

@@ -28,10 +28,12 @@ const MAX_VALUE_WIDTH: usize = 18;
 const MAX_TITLE_WIDTH: usize = 24;
 /// Of the column of a variant's estimates, unless its name is longer.
 const MIN_VARIANT_WIDTH: usize = 12;
-/// Of the intervals in a grid with the metrics in its rows. `+160/-62%` takes two lines.
-const NARROW_INTERVAL_WIDTH: usize = 6;
+/// The interval of a change stays on one line up to this width.
+const MAX_CHANGE_INTERVAL_WIDTH: usize = 24;
 /// Of the titles of the metrics, if the variants are side by side.
 const MIN_TITLE_WIDTH: usize = 16;
+/// Of the titles of the metrics, if each variant has its own row.
+const MIN_ROW_TITLE_WIDTH: usize = 12;
 /// The space for the gaps, and for the quotes around a keyword in a name.
 const RESERVED_WIDTH: usize = 8;
 /// Leaves space for a hanging indent, and for the quotes around a keyword.
@@ -45,8 +47,7 @@ const MAX_TABLES: usize = 3;
 struct Widths {
     /// Includes the header.
     estimate: usize,
-    interval: usize,
-    /// Of all columns. A change still gets [`MAX_VALUE_WIDTH`].
+    /// Of all columns. A change still gets [`MAX_VALUE_WIDTH`], or the width of its interval.
     total: usize,
 }
 
@@ -96,7 +97,6 @@ fn grids_by_variant(formatted: &FormattedTable<'_>) -> Vec<Vec<GridColumn>> {
             let words = column.title.split(' ').map(str::len);
             let widths = Widths {
                 estimate: words.fold(MAX_VALUE_WIDTH, usize::max).min(MAX_TITLE_WIDTH),
-                interval: MAX_VALUE_WIDTH,
                 total: max_width,
             };
             value_columns(&column.title, &Vec::from_iter(cells), widths)
@@ -133,7 +133,6 @@ fn side_by_side_grid(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> 
         let (runs, markers) = (variant.row.valid_runs(), &variant.markers);
         let widths = Widths {
             estimate: width(&name).clamp(MIN_VARIANT_WIDTH, MAX_TITLE_WIDTH),
-            interval: NARROW_INTERVAL_WIDTH,
             total: 0,
         };
         let header = format!("{name} (n = {runs}) {markers}");
@@ -163,14 +162,20 @@ fn grid_by_metric(formatted: &FormattedTable<'_>) -> Option<Vec<GridColumn>> {
         titles.insert(0, (column.title.clone(), Tone::Plain));
         titles
     });
-    let mut columns = vec![GridColumn::new("metric", MAX_VALUE_WIDTH, titles)?.align_left()];
-    columns.extend(variant_columns(table, &variants, WIDTH));
-    let widths = Widths {
-        estimate: MAX_VALUE_WIDTH,
-        interval: NARROW_INTERVAL_WIDTH,
-        total: WIDTH.saturating_sub(GridColumn::total_width(&columns)),
+    let values = |total| {
+        let estimate = MAX_VALUE_WIDTH;
+        value_columns("value", &cells, Widths { estimate, total })
     };
-    columns.extend(value_columns("value", &cells, widths));
+    let mut columns = variant_columns(table, &variants, WIDTH);
+    let needed = GridColumn::total_width(&columns) + GridColumn::total_width(&values(0));
+    let remaining = WIDTH.saturating_sub(needed + COLUMN_GAP);
+    let title_width = remaining.clamp(MIN_ROW_TITLE_WIDTH, MAX_VALUE_WIDTH);
+    columns.insert(
+        0,
+        GridColumn::new("metric", title_width, titles)?.align_left(),
+    );
+    let remaining = WIDTH.saturating_sub(GridColumn::total_width(&columns));
+    columns.extend(values(remaining));
     (GridColumn::total_width(&columns) <= WIDTH).then_some(columns)
 }
 
@@ -223,14 +228,18 @@ fn value_columns(title: &str, cells: &[&FormattedCell<'_>], widths: Widths) -> V
     });
     let values = [
         GridColumn::new(title, widths.estimate, estimates),
-        GridColumn::new("", widths.interval, intervals),
+        GridColumn::new("", MAX_VALUE_WIDTH, intervals),
     ];
     let mut columns: Vec<_> = values.into_iter().flatten().collect();
+    let interval_widths = cells.iter().map(|cell| width(&cell.change_interval));
+    let min_width = interval_widths
+        .fold(MAX_VALUE_WIDTH, usize::max)
+        .min(MAX_CHANGE_INTERVAL_WIDTH);
     // A change and its interval may use the width that the value leaves.
     let width = widths
         .total
         .saturating_sub(GridColumn::total_width(&columns) + COLUMN_GAP);
-    let changes = GridColumn::new("change", width.max(MAX_VALUE_WIDTH), changes);
+    let changes = GridColumn::new("change", width.max(min_width), changes);
     columns.extend(changes.map(GridColumn::align_left));
     columns
 }
