@@ -13,7 +13,10 @@ use super::{
     loads::{describe_errors, loads},
     number_format::{self, NO_VALUE},
 };
-use crate::{ordered_map::OrderedMap, report_builder::per_second};
+use crate::{
+    histogram::DecodeCache, ordered_map::OrderedMap, report_builder::per_second,
+    series_aggregation::HistogramSum,
+};
 
 const HEADERS: [&str; 5] = ["sent", "failed", "req/s", "p50", "p99"];
 /// The index of the column `dropped`, which steps have if any of them dropped requests.
@@ -163,18 +166,37 @@ fn cells(phases: &[&Phase], impact: Option<&Impact>) -> Vec<String> {
         number_format::count(sum(|phase| phase.overall.failed)),
         number_format::rate(Rates::from_phases(phases).throughput),
     ];
-    // Percentiles cannot be summed. The report has them for each phase.
     match (phases, impact) {
         ([_], Some(impact)) => cells.extend(
             [impact.p50, impact.p99]
                 .map(|time| time.map_or_else(|| NO_VALUE.to_owned(), number_format::seconds)),
         ),
-        ([phase], None) => cells.extend(number_format::quantiles(
-            &phase.overall.response_time,
-            &QUANTILES,
-        )),
-        _ => {}
+        // An impact has no histogram to merge.
+        (_, Some(_)) => {}
+        (_, None) => {
+            let mut times = HistogramSum::default();
+            for phase in phases {
+                times.add(&phase.overall.response_time, &DecodeCache::default());
+            }
+            cells.extend(number_format::quantiles(&times.finish(), &QUANTILES));
+        }
     }
     cells.resize(HEADERS.len(), NO_VALUE.to_owned());
     cells
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::histogram::histogram;
+
+    #[test]
+    fn merges_percentiles_of_several_phases() {
+        let [fast, slow] = [(10_000_000_u64, 3), (200_000_000, 1)].map(|(ns, count)| {
+            let mut phase = Phase::default();
+            phase.overall.response_time = histogram(&std::iter::repeat_n(ns, count).collect());
+            phase
+        });
+        assert_eq!(cells(&[&slow, &fast], None)[3..], ["10.0 ms", "200 ms"]);
+    }
 }
