@@ -552,5 +552,5 @@ fn results_that_are_not_pooled_keep_the_worst_run() {
         .run(&["merge", "0.json", "NaN.json"])
         .assert_exit_code(3)
         .text();
-    assert!(!text.contains("from /metrics"), "{text}");
+    assert!(!text.contains("server-side  "), "{text}");
 }

@@ -13,6 +13,7 @@ pub const WIDTH: usize = 80;
 
 const INDENT: usize = 2;
 pub(super) const COLUMN_GAP: usize = 2;
+const REMARK_GAP: usize = COLUMN_GAP + 1;
 const MIN_LABEL_WIDTH: usize = 8;
 /// Minimum width of a column of values, so that the columns of most tables are equally wide.
 const MIN_CELL_WIDTH: usize = 7;
@@ -152,6 +153,18 @@ impl Table {
         let is_whole = |row: &Row| width(&clean(&row.name)) <= columns.name;
         columns.name_start() + columns.name + columns.cells_width() <= WIDTH
             && self.rows.iter().all(is_whole)
+    }
+
+    /// Removes all remarks if any remark would need its own line.
+    pub(super) fn drop_remarks_unless_they_fit(&mut self) {
+        let columns = self.columns();
+        let start = columns.name_start() + columns.name + columns.cells_width() + REMARK_GAP;
+        let is_too_wide = |row: &Row| start + width(&clean(&row.remark)) > WIDTH;
+        if self.rows.iter().any(is_too_wide) {
+            for row in &mut self.rows {
+                row.remark.clear();
+            }
+        }
     }
 
     fn columns(&self) -> Columns {
@@ -328,7 +341,7 @@ impl Layout {
         } else {
             Tone::Faint
         };
-        let (remark, gap) = (clean(&row.remark), COLUMN_GAP + 1);
+        let (remark, gap) = (clean(&row.remark), REMARK_GAP);
         if column + gap + width(&remark) <= WIDTH {
             self.push(&(line + &spaces(gap) + &self.style.paint(&remark, tone)));
         } else {

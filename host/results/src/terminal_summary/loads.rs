@@ -296,7 +296,7 @@ fn write_latency(report: &Report, overall: &Series, out: &mut Layout) {
         (&["p50", "p90", "p99", "max"], &[0.5, 0.9, 0.99, 1.0])
     };
     let cells = |histogram| Some(number_format::quantiles(histogram, quantiles));
-    // A verbose summary has a table of the server-side latencies, and no space for remarks.
+    // A verbose summary has a table of the server-side latencies.
     let server_side =
         server_metrics::single_latency(report, quantiles).filter(|_| !out.is_verbose());
     let rows = [
@@ -310,11 +310,12 @@ fn write_latency(report: &Report, overall: &Series, out: &mut Layout) {
     ];
     let rows = rows.into_iter().filter_map(|(name, cells, remark)| {
         Some(Row {
-            remark: if out.is_verbose() { "" } else { remark }.to_owned(),
+            remark: remark.to_owned(),
             ..Row::new(name, cells?)
         })
     });
-    let table = Table::new("Latency", headers, rows);
+    let mut table = Table::new("Latency", headers, rows);
+    table.drop_remarks_unless_they_fit();
     out.table(&table);
     out.end_block();
 }

@@ -187,6 +187,29 @@ fn long_names_get_their_own_line() {
 }
 
 #[test]
+fn remarks_are_dropped_instead_of_wrapped() {
+    // With one range, the first row has exactly 80 columns.
+    for (p90, remarks) in [("≤ 5.00 ms", 2), ("5.00–25.0 ms", 0)] {
+        let server_side = ["≤ 5.00 ms", p90, "5.00–25.0 ms", "-"];
+        let rows = [
+            ("response", ["6.28 ms"; 4], "from scheduled send"),
+            ("server-side", server_side, "from /metrics"),
+        ];
+        let rows = rows.map(|(name, cells, remark)| Row {
+            remark: remark.to_owned(),
+            ..Row::new(name, cells.map(str::to_owned))
+        });
+        let mut table = Table::new("Latency", &["p50", "p90", "p99", "max"], rows);
+        table.drop_remarks_unless_they_fit();
+        let mut out = Layout::new(Style::default());
+        out.table(&table);
+        let text = out.into_text();
+        assert_eq!(text.lines().count(), 3, "{text}");
+        assert_eq!(text.matches("from").count(), remarks, "{text}");
+    }
+}
+
+#[test]
 fn unevaluated_thresholds_are_not_shown_as_failed() {
     let mut report = Report {
         ended: "completed".to_owned(),

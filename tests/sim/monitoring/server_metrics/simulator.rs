@@ -27,13 +27,7 @@ fn reports_server_metrics_alongside_client_metrics() {
         ])
         .assert_exit_code(0);
     // The median is in the first bucket of the server's histogram, so only its upper bound is known.
-    for part in [
-        "API server",
-        "CPU cores used",
-        "server-side",
-        "from /metrics",
-        "≤ 5.00 ms",
-    ] {
+    for part in ["API server", "CPU cores used", "server-side  ", "≤ 5.00 ms"] {
         assert!(output.stdout.contains(part), "{part}:\n{}", output.stdout);
     }
     let report = kperf.json("r.json");
@@ -171,7 +165,7 @@ fn summary_omits_the_latency_of_other_clients() {
         kperf.write("r.json", &report.to_string());
         let output = kperf.run(&["report", "r.json"]).assert_exit_code(0);
         assert_eq!(
-            output.stdout.contains("from /metrics"),
+            output.stdout.contains("server-side  "),
             is_shown,
             "{series}: {output:?}"
         );
