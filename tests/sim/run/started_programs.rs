@@ -520,7 +520,9 @@ fn preview_for_a_control_plane_names_it_and_accepts_its_kinds() {
         ];
         for command in [&["validate", "test.yaml"][..], &dry_run] {
             let text = kperf.run(command).assert_exit_code(0).text();
-            assert!(text.contains("Target local control plane"), "{text}");
+            // A validation has no target.
+            let names_target = text.contains("Target local control plane");
+            assert_eq!(names_target, command == dry_run, "{text}");
             assert!(!text.contains("admissionregistration"), "{text}");
             assert_eq!(text.contains("ConfigMop\""), is_typo, "{text}");
         }
