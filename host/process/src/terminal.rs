@@ -97,8 +97,8 @@ fn truncate_line(line: &str, width: usize) -> String {
     if line.chars().count() <= width {
         return line.to_owned();
     }
-    let kept = line.chars().take(width.saturating_sub(1));
-    kept.chain(['…']).collect()
+    let prefix = line.chars().take(width.saturating_sub(1));
+    prefix.chain(['…']).collect()
 }
 
 fn stderr_width() -> Option<usize> {
