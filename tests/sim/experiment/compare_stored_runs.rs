@@ -234,6 +234,31 @@ fn informational_row_keeps_its_bound_and_is_not_counted() {
     }
 }
 
+#[test]
+fn history_counts_informational_metrics_separately() {
+    let kperf = write_runs(|report, is_after, deviation| {
+        let factor = (if is_after { 3.0 } else { 1.0 }) + deviation / 100.0;
+        set_latency(report, factor, factor);
+        let metrics = report["metrics"].as_array_mut().unwrap();
+        metrics.push(json!({"name": "component_instances", "value": 1, "unit": "count", "labels": {"component": "etcd"}}));
+        // The table has 12 rows: 3 latencies, and 9 of the 13 rates that change. The other 2 rates are noisy.
+        for index in 0..15 {
+            let value = if index < 13 { factor } else { 3.0 + deviation };
+            let name = format!("bytes_{index}_total");
+            let labels = json!({"component": "etcd", "metric": name, "statistic": "rate"});
+            metrics.push(json!({"name": "component_metric", "value": value, "unit": "bytes-per-second", "labels": labels}));
+        }
+    });
+    let text = compare(&kperf, &["--history"]).assert_exit_code(3).text();
+    for expected in [
+        "4 more informational metrics changed",
+        "2 more informational metrics inconclusive",
+        "3 regressions",
+    ] {
+        assert!(text.contains(expected), "{expected}: {text}");
+    }
+}
+
 /// Writes runs whose latency doubles. `breakdown` returns the milliseconds in each component.
 fn write_regression(breakdown: impl Fn(bool, f64) -> Vec<(&'static str, f64)>) -> Kperf {
     write_runs(|report, is_after, deviation| {

@@ -92,28 +92,42 @@ fn visible_trends(history: &History) -> impl Iterator<Item = &Trend> {
 fn omitted_summary(history: &History) -> Vec<String> {
     let (changed, unchanged): (Vec<&Trend>, Vec<&Trend>) =
         history.trends.iter().partition(|trend| trend.is_notable());
-    let inconclusive = unchanged
-        .iter()
-        .filter(|trend| trend.last.is_inconclusive())
-        .count();
+    let (inconclusive, equivalent): (Vec<&Trend>, Vec<&Trend>) = unchanged
+        .into_iter()
+        .partition(|trend| trend.last.is_inconclusive());
     let mut lines = Vec::new();
-    if let Some(more @ 1..) = changed.len().checked_sub(MAX_ROWS) {
+    if let Some(count) = changed.get(MAX_ROWS..).and_then(format_count) {
         lines.push(format!(
-            "{} changed; use --output json=FILE for the full list",
-            kperf_text::count(more, "more metric")
+            "{count} changed; use --output json=FILE for the full list"
         ));
     }
-    if let equivalent @ 1.. = unchanged.len() - inconclusive {
+    if !equivalent.is_empty() {
         lines.push(format!(
             "no change in {}",
-            kperf_text::count(equivalent, "more metric")
+            kperf_text::count(equivalent.len(), "more metric")
         ));
     }
-    if inconclusive > 0 {
-        let count = kperf_text::count(inconclusive, "more metric");
+    if let Some(count) = format_count(&inconclusive) {
         lines.push(format!("{count} inconclusive; -v shows the reasons"));
     }
     lines
+}
+
+/// Counts informational metrics separately, because the conclusion does not count them. `None` if there are no trends.
+fn format_count(trends: &[&Trend]) -> Option<String> {
+    let informational = trends
+        .iter()
+        .filter(|trend| trend.last.is_informational)
+        .count();
+    let parts: Vec<String> = [
+        (trends.len() - informational, "more metric"),
+        (informational, "more informational metric"),
+    ]
+    .into_iter()
+    .filter(|(number, _)| *number > 0)
+    .map(|(number, noun)| kperf_text::count(number, noun))
+    .collect();
+    (!parts.is_empty()).then(|| parts.join(" and "))
 }
 
 /// Returns the table row of a metric. The columns describe the last change point; the sparkline shows all of them.
