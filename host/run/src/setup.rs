@@ -380,8 +380,8 @@ impl Setup {
     }
 
     /// Prints the steps, for a dry run.
-    /// `existing` has the positions of the steps whose object is reused.
-    pub fn print_plan(&self, existing: &BTreeSet<usize>) {
+    /// `reused` maps the position of a step to the number of its objects that exist.
+    pub fn print_plan(&self, reused: &BTreeMap<usize, u64>) {
         let Some(namespace) = self.namespace() else {
             return;
         };
@@ -406,10 +406,9 @@ impl Setup {
             Step::Create { template, .. } if self.is_existing_namespace(template) => {
                 format!("leave {} unchanged", template.describe())
             }
-            Step::Create { template, .. } if existing.contains(&position) => {
-                format!("use the existing {}, and keep it", template.describe())
+            Step::Create { template, .. } => {
+                describe_creation(template, reused.get(&position).copied().unwrap_or(0))
             }
-            Step::Create { template, .. } => format!("create {}", template.describe()),
             Step::Start(program) => {
                 let restart = program.restart_at.map_or_else(String::new, |at| {
                     let seconds = kperf_text::seconds(at.as_secs_f64());
@@ -428,35 +427,32 @@ impl Setup {
         print_message(format_args!("setup:\n  {}", lines.join("\n  ")));
     }
 
-    /// Returns the positions of the steps whose CRD or namespace exists, for [`Self::print_plan`].
-    pub(super) async fn find_reused_objects(&self, inspector: &mut Inspector) -> BTreeSet<usize> {
-        let mut positions = BTreeSet::new();
+    /// Counts the existing CRDs and namespaces by the position of their step, for [`Self::print_plan`].
+    pub(super) async fn find_reused_objects(
+        &self,
+        inspector: &mut Inspector,
+    ) -> BTreeMap<usize, u64> {
+        let mut reused = BTreeMap::new();
         for (position, step) in self.steps.iter().enumerate().take(MAX_PLAN_STEPS) {
-            let Some(template) = step.template().filter(|template| template.count == 1) else {
+            let Some(template) = step.template() else {
                 continue;
             };
-            let exists = match template.defined_kinds().first() {
+            let existing = match template.defined_kinds().first() {
                 // A tenant may be unable to get CRDs, but discovery shows their kinds.
-                Some(defined) => {
+                Some(defined) if template.count == 1 => {
                     let resolved = inspector
                         .resolve_kind(&defined.api_version(), &defined.kind)
                         .await;
-                    matches!(resolved, Ok(Some(_)))
+                    u64::from(matches!(resolved, Ok(Some(_))))
                 }
                 None if template.first().kind == "Namespace" => {
-                    let namespaces = Resource {
-                        version: "v1".to_owned(),
-                        ..Resource::unresolved("", "namespaces")
-                    };
-                    inspector
-                        .can_get(&namespaces, "", &template.first().name)
-                        .await
+                    count_existing_namespaces(template, inspector).await
                 }
-                None => false,
+                _ => 0,
             };
-            positions.extend(exists.then_some(position));
+            reused.insert(position, existing);
         }
-        positions
+        reused
     }
 
     /// Describes the existing objects that would fail the set-up. Skips objects that the user is not permitted to get.
@@ -527,7 +523,7 @@ impl Setup {
     }
 
     /// Returns the requests without which the set-up fails. `reused` is the result of [`Self::find_reused_objects`].
-    pub(super) fn required_intents(&self, reused: &BTreeSet<usize>) -> Intents {
+    pub(super) fn required_intents(&self, reused: &BTreeMap<usize, u64>) -> Intents {
         let mut intents = Intents::default();
         if self.namespace().is_some() && !self.namespace_exists {
             intents.add_access(Verb::Create, "v1", "Namespace", "");
@@ -538,7 +534,9 @@ impl Setup {
                     (self.steps.get(steps.clone()).unwrap_or_default(), Verb::Get)
                 }
                 Step::Create { template, .. } if self.is_existing_namespace(template) => continue,
-                _ if reused.contains(&position) => continue,
+                Step::Create { template, .. } if reused.get(&position) == Some(&template.count) => {
+                    continue;
+                }
                 _ => (std::slice::from_ref(step), Verb::Create),
             };
             for template in steps.iter().filter_map(Step::template) {
@@ -590,5 +588,39 @@ impl Setup {
                 }
             }
         }
+    }
+}
+
+/// Checks only the first [`MAX_CHECKED_COPIES`] copies.
+async fn count_existing_namespaces(template: &ObjectTemplate, inspector: &Inspector) -> u64 {
+    let namespaces = Resource {
+        version: "v1".to_owned(),
+        ..Resource::unresolved("", "namespaces")
+    };
+    let mut existing = 0;
+    for index in 0..template.count.min(MAX_CHECKED_COPIES) {
+        let manifest = template.render(index);
+        let name = apply::name(&manifest);
+        if !name.is_empty() && inspector.can_get(&namespaces, "", name).await {
+            existing += 1;
+        }
+    }
+    existing
+}
+
+/// Returns the line of the plan for a template of which `existing` copies were found.
+fn describe_creation(template: &ObjectTemplate, existing: u64) -> String {
+    let objects = template.describe();
+    match (existing, template.count) {
+        (0, _) => format!("create {objects}"),
+        (_, 1) => format!("use the existing {objects}, and keep it"),
+        (_, count) if count == existing => format!("use the existing {objects}, and keep them"),
+        (_, count) if count > MAX_CHECKED_COPIES => {
+            format!("create or reuse {objects}: found {existing} of the first {MAX_CHECKED_COPIES}")
+        }
+        (_, count) => format!(
+            "create {} of {objects}, and use the existing {existing}",
+            count - existing
+        ),
     }
 }

@@ -227,6 +227,35 @@ fn dry_run_shows_the_setup_and_creates_nothing() {
 }
 
 #[test]
+fn dry_run_does_not_count_existing_namespaces_as_created() {
+    let fixture = Fixture::start();
+    let run = |count: u32, flag: &str| {
+        let manifest = "{apiVersion: v1, kind: Namespace, metadata: {name: team-$index}}";
+        let setup = format!("[{{count: {count}, manifest: {manifest}}}]");
+        fixture.write_profile(&setup, "total: 1", GET_VERSION);
+        let command = format!("run profile.yaml {flag}");
+        fixture.cli().run(&command).assert_exit_code(0)
+    };
+    let _ = run(2, "--keep");
+    for (count, expected) in [
+        (
+            2,
+            "use the existing 2 × Namespace (team-0, …), and keep them",
+        ),
+        (
+            3,
+            "create 1 of 3 × Namespace (team-0, …), and use the existing 2",
+        ),
+        (
+            11,
+            "create or reuse 11 × Namespace (team-0, …): found 2 of the first 10",
+        ),
+    ] {
+        run(count, "--dry-run").assert_stderr_contains(&[expected]);
+    }
+}
+
+#[test]
 fn cleanup_names_why_a_namespace_is_terminating() {
     let fixture = Fixture::start();
     // The cleanup does not wait for Kubernetes' own finalizers before it deletes the namespace.
