@@ -211,7 +211,12 @@ fn validate_prints_the_plan_without_a_target_or_a_conclusion() {
     let output = kperf.run(&["validate", "o.yaml"]).assert_exit_code(0);
     output.assert_stderr_contains(&["o.yaml: valid"]);
     assert!(output.stdout.contains("Notes\n"), "{output:?}");
+    let verbose = kperf.run(&["validate", "o.yaml", "-v"]).assert_exit_code(0);
     for text in ["Target", "Conclusion", "nothing was"] {
         assert!(!output.text().contains(text), "{output:?}");
+        assert!(!verbose.stdout.contains(text), "{verbose:?}");
     }
+    let preview = kperf.run(&["run", "o.yaml", "--sim", "--dry-run"]);
+    let text = preview.assert_exit_code(0).text();
+    assert!(text.contains("operator: nothing was created"), "{text}");
 }

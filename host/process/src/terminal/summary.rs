@@ -9,10 +9,7 @@ use std::{
 };
 
 use kperf_report::Report;
-use kperf_results::{
-    names::code,
-    terminal_summary::{Layout, ResultLine, Style, render_report, write_findings},
-};
+use kperf_results::terminal_summary::{Layout, ResultLine, Style, render_report, write_findings};
 use parking_lot::Mutex;
 use run_result::{RunResult, relevant_findings};
 
@@ -70,11 +67,10 @@ impl Summary {
     pub fn from_findings(report: &Report, on_stderr: bool, warnings: &WarningPrinter) -> Self {
         warnings.record_findings(report);
         let mut out = Layout::new(style(on_stderr));
-        let mut findings = match out.is_verbose() {
+        let findings = match out.is_verbose() {
             true => Vec::from_iter(&report.findings),
             false => relevant_findings(report).collect(),
         };
-        findings.retain(|finding| finding.code != code::BENCHMARK_PASSED);
         write_findings(findings, RunResult::of(report), &mut out);
         Self {
             text: out.into_text(),

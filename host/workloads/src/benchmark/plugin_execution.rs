@@ -333,10 +333,12 @@ fn report_verdict(verdict: &Verdict, shared: &Shared) -> CriterionStatus {
             );
             return CriterionStatus::Inconclusive;
         }
-        // Thresholds of the user may still fail the run.
-        let default = match shared.benchmark.is_dry_run() {
-            true => "the configuration is valid",
-            false => "the benchmark's own checks passed",
+        let default = match shared.benchmark.mode {
+            // `validate` prints its own result for each file.
+            Mode::Validate => return CriterionStatus::Passed,
+            Mode::Preview => "the configuration is valid",
+            // Thresholds of the user may still fail the run.
+            Mode::Execute => "the benchmark's own checks passed",
         };
         conclude(Severity::Info, code::BENCHMARK_PASSED, message_or(default));
         return CriterionStatus::Passed;
