@@ -13,6 +13,8 @@
 mod manifests;
 #[path = "build/project_templates.rs"]
 mod project_templates;
+#[path = "build/sections.rs"]
+mod sections;
 
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
@@ -139,6 +141,8 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
         )?;
         let compressed = previous(&file_name).or_else(|_| compress(&wasm))?;
         compiled.insert(file_name, compressed);
+        let outline_file = format!("{}.outline", component.library);
+        compiled.insert(outline_file.clone(), sections::outline(&wasm));
         let module = LazyCell::new(|| manifests::CoreModule::from_component(&wasm));
         let describe = |name| module.as_ref().map_err(ToString::to_string)?.describe(name);
         let code_digest = Sha256::new_with_prefix(&wasm);
@@ -152,7 +156,7 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Artifacts> {
             let digest = code_digest.clone().chain_update(manifest_section(&json));
             let sha256 = HEXLOWER.encode(&digest.finalize());
             bundled.push(format!(
-                "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, sha256: {sha256:?}, code_sha256: {code_sha256:?}, deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
+                "BuiltinPlugin {{ name: {name:?}, summary: {:?}, aliases: &{:?}, sha256: {sha256:?}, code_sha256: {code_sha256:?}, outline: include_bytes!({outline_file:?}), deflated_manifest: include_bytes!({manifest_file:?}), deflated_component: {static_name} }},\n",
                 summary(&json)?, component.aliases,
             ));
             compiled.insert(manifest_file, manifest);
@@ -297,6 +301,7 @@ fn fingerprint(wasm: &[u8]) -> u64 {
         wasm,
         include_str!("build.rs"),
         include_str!("build/manifests.rs"),
+        include_str!("build/sections.rs"),
     )
         .hash(&mut hasher);
     hasher.finish()

@@ -31,7 +31,6 @@ pub struct Inspection {
     pub interfaces: Vec<InterfaceUse>,
     /// For example `wasi:cli/stderr@0.2.6`.
     pub wasi_imports: Vec<String>,
-    pub size_bytes: u64,
     /// SHA-256 of the component in lower-case hexadecimal.
     pub sha256: String,
     /// SHA-256 of the component without its manifest section. Components that differ only in that section share their
@@ -99,7 +98,8 @@ pub fn inspect_with_limits(
     inspect_with_digests(label, bytes, limits, None)
 }
 
-/// Computes the digests only if they are not `known`.
+/// Computes the digests only if they are not `known`. If they are, `bytes` needs only the component's import, export and
+/// manifest sections.
 pub(crate) fn inspect_with_digests(
     label: &str,
     bytes: &[u8],
@@ -166,7 +166,6 @@ pub(crate) fn inspect_with_digests(
         workflows: signature.exports(WORKFLOWS),
         interfaces,
         wasi_imports,
-        size_bytes,
         sha256: digests.sha256,
         code_sha256: digests.code_sha256,
         manifest,

@@ -166,18 +166,22 @@ impl Runtime {
     pub fn load(&self, label: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
         let inspection = Arc::new(inspect_with_limits(label, bytes, &self.limits)?);
         let backend = self.backend(Compiler::Optimizing)?;
-        self.load_with(backend, label, bytes, inspection, Trust::ThirdParty)
+        let wasm = || bytes.to_vec();
+        self.load_with(backend, label, &wasm, inspection, Trust::ThirdParty)
     }
 
     /// Loads a built-in component. It is trusted, so no child process is needed, and its `digests` are not verified.
+    /// `outline` has the component's import, export and manifest sections. `wasm` returns the whole component, and is
+    /// called only to compile it.
     pub fn load_builtin(
         &self,
         name: &str,
-        bytes: &[u8],
+        outline: &[u8],
+        wasm: &dyn Fn() -> Vec<u8>,
         digests: Digests,
         compiler: Compiler,
     ) -> Result<Arc<Plugin>, PluginError> {
-        let inspection = inspect_with_digests(name, bytes, &self.limits, Some(digests))?;
+        let inspection = inspect_with_digests(name, outline, &self.limits, Some(digests))?;
         let inspection = Arc::new(inspection);
         // Existing code is cheaper than even the baseline compiler.
         let mut caches = self.backend(Compiler::Optimizing)?.caches();
@@ -191,7 +195,7 @@ impl Runtime {
             self.load_with(
                 self.backend(compiler)?,
                 name,
-                bytes,
+                wasm,
                 Arc::clone(&inspection),
                 Trust::Builtin,
             )
@@ -202,7 +206,7 @@ impl Runtime {
         &self,
         backend: &Backend,
         label: &str,
-        bytes: &[u8],
+        wasm: &dyn Fn() -> Vec<u8>,
         inspection: Arc<Inspection>,
         trust: Trust,
     ) -> Result<Arc<Plugin>, PluginError> {
@@ -216,7 +220,7 @@ impl Runtime {
             world: inspection.world,
             inspection,
         };
-        let component = self.component(backend, &identity, bytes, subprocess_runner.as_ref())?;
+        let component = self.component(backend, &identity, wasm, subprocess_runner.as_ref())?;
         let link = |linker: &Linker<Guest>, denied_prefixes: &[&str]| {
             let linker = instance_state::with_denied_imports(linker, &component, denied_prefixes)
                 .map_err(|error| {

@@ -9,10 +9,8 @@ use wasmi::{
     Caller, CompilationMode, Config, Engine, Error, Extern, Instance, Linker, Module, Store, Val,
 };
 
-use crate::Result;
+use crate::{Result, sections};
 
-const PREAMBLE_BYTES: usize = 8;
-const CORE_MODULE_SECTION: u8 = 1;
 /// The size of a string or list in the canonical ABI: a pointer and a length.
 const SLICE_BYTES: usize = 8;
 
@@ -21,7 +19,8 @@ pub(crate) struct CoreModule(Module);
 
 impl CoreModule {
     pub(crate) fn from_component(component: &[u8]) -> Result<Self> {
-        let module = first_core_module(component).ok_or("the component has no core module")?;
+        let module =
+            sections::first_core_module(component).ok_or("the component has no core module")?;
         let engine = Engine::new(Config::default().compilation_mode(CompilationMode::Lazy));
         Ok(Self(Module::new(&engine, module)?))
     }
@@ -105,25 +104,6 @@ impl CoreModule {
             )?;
         }
         Ok(linker)
-    }
-}
-
-/// The Rust toolchain puts the plugin's module before its own adapter modules.
-fn first_core_module(component: &[u8]) -> Option<&[u8]> {
-    let mut rest = component.get(PREAMBLE_BYTES..)?;
-    loop {
-        let (id, section) = rest.split_first()?;
-        // The size is in LEB128: seven bits per byte, least significant first.
-        let (size, content) = section.split_at(section.iter().position(|byte| *byte < 0x80)? + 1);
-        let size = size
-            .iter()
-            .rev()
-            .fold(0, |size, byte| size << 7 | usize::from(byte & 0x7f));
-        let (content, next) = content.split_at_checked(size)?;
-        if *id == CORE_MODULE_SECTION {
-            return Some(content);
-        }
-        rest = next;
     }
 }
 

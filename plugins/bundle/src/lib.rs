@@ -24,6 +24,7 @@ pub struct BuiltinPlugin {
     pub sha256: &'static str,
     /// SHA-256 of the component without its manifest section.
     pub code_sha256: &'static str,
+    outline: &'static [u8],
     deflated_manifest: &'static [u8],
     /// Several plugins may share a component; the manifest selects one of them.
     deflated_component: &'static [u8],
@@ -39,7 +40,17 @@ impl BuiltinPlugin {
     /// The component, with its manifest section.
     #[must_use]
     pub fn wasm(&self) -> Vec<u8> {
-        let mut wasm = inflate(self.deflated_component);
+        self.with_manifest(inflate(self.deflated_component))
+    }
+
+    /// The import, export and manifest sections of the component. They suffice to load code that is already compiled,
+    /// and take far less time to get than [`Self::wasm`].
+    #[must_use]
+    pub fn outline(&self) -> Vec<u8> {
+        self.with_manifest(self.outline.to_vec())
+    }
+
+    fn with_manifest(&self, mut wasm: Vec<u8>) -> Vec<u8> {
         let section = CustomSection {
             name: "kperf:manifest".into(),
             data: self.manifest_json().into(),

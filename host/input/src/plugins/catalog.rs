@@ -69,6 +69,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn outline_has_the_interfaces_and_manifest_of_every_builtin_plugin() {
+        for builtin in kperf_plugins::all() {
+            let inspect = |bytes: Vec<u8>| kperf_runtime::inspect(builtin.name, &bytes).unwrap();
+            let mut outline = inspect(builtin.outline());
+            outline.sha256 = builtin.sha256.to_owned();
+            outline.code_sha256 = builtin.code_sha256.to_owned();
+            assert_eq!(outline, inspect(builtin.wasm()));
+        }
+    }
+
+    #[test]
     fn catalog_has_the_manifest_section_and_digests_of_every_builtin_plugin() {
         for builtin in kperf_plugins::all() {
             let inspection = kperf_runtime::inspect(builtin.name, &builtin.wasm()).unwrap();

@@ -62,9 +62,10 @@ impl SharedRuntime {
             sha256: builtin.sha256.to_owned(),
             code_sha256: builtin.code_sha256.to_owned(),
         };
+        let (outline, wasm) = (builtin.outline(), || builtin.wasm());
         let plugin = self
             .runtime
-            .load_builtin(builtin.name, &builtin.wasm(), digests, compiler)?;
+            .load_builtin(builtin.name, &outline, &wasm, digests, compiler)?;
         self.builtins
             .lock()
             .push((builtin.name, compiler, Arc::clone(&plugin)));

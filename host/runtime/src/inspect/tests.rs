@@ -62,7 +62,6 @@ fn reports_digest_size_and_interfaces() {
         &[IDENTITY, GENERATOR],
     );
     let inspection = inspect("x", &bytes).unwrap();
-    assert_eq!(inspection.size_bytes, bytes.len() as u64);
     assert_eq!(inspection.sha256.len(), 64);
     assert_eq!(inspection.wasi_imports, ["wasi:cli/stderr@0.2.6"]);
     let logging = InterfaceUse {

@@ -68,7 +68,7 @@ impl Runtime {
         &self,
         backend: &Backend,
         identity: &PluginIdentity,
-        bytes: &[u8],
+        wasm: &dyn Fn() -> Vec<u8>,
         subprocess_runner: Option<&SubprocessRunner>,
     ) -> Result<Component, PluginError> {
         let sha256 = &identity.inspection.code_sha256;
@@ -81,7 +81,7 @@ impl Runtime {
         if let Some(component) = components().get(sha256) {
             return Ok(component.clone());
         }
-        let component = self.load_or_compile(backend, identity, bytes, subprocess_runner)?;
+        let component = self.load_or_compile(backend, identity, wasm, subprocess_runner)?;
         components().insert(sha256.clone(), component.clone());
         Ok(component)
     }
@@ -90,7 +90,7 @@ impl Runtime {
         &self,
         backend: &Backend,
         identity: &PluginIdentity,
-        bytes: &[u8],
+        wasm: &dyn Fn() -> Vec<u8>,
         subprocess_runner: Option<&SubprocessRunner>,
     ) -> Result<Component, PluginError> {
         let sha256 = &identity.inspection.code_sha256;
@@ -99,7 +99,7 @@ impl Runtime {
             return Ok(component);
         }
         let child = subprocess_runner.map(|runner| (runner, Task::Compile));
-        let code = self.compile(&backend.engine, identity, bytes, child)?;
+        let code = self.compile(&backend.engine, identity, &wasm(), child)?;
         let component = load_code(&backend.engine, &code).map_err(|error| {
             identity.engine_error(
                 Phase::Compile,

@@ -15,8 +15,9 @@ fn builtin_plugin() -> Arc<Plugin> {
         code_sha256: builtin.code_sha256.to_owned(),
     };
     let runtime = Runtime::new(RuntimeConfig::default()).unwrap();
+    let (outline, wasm) = (builtin.outline(), || builtin.wasm());
     runtime
-        .load_builtin(builtin.name, &builtin.wasm(), digests, Compiler::Baseline)
+        .load_builtin(builtin.name, &outline, &wasm, digests, Compiler::Baseline)
         .unwrap()
 }
 
