@@ -6,7 +6,9 @@
     reason = "doc comments on flags are help texts, where `[ ]` and `< >` are not links or HTML"
 )]
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use std::ffi::OsString;
+
+use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use kperf_input::{duration::parse_seconds_or_duration, plugins::PluginLoader, units};
 use kperf_process::exit_code::{Exit, ExitError};
 use kperf_run::{Invocation, output::live_progress::LiveView, signals};
@@ -74,6 +76,14 @@ pub mod warmup;
     with_help_pages()
 )]
 pub struct Cli {
+    #[command(flatten)]
+    pub global: GlobalArgs,
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+#[derive(Debug, Args)]
+pub struct GlobalArgs {
     /// Show more details and log messages.
     ///
     /// The summary shows all rows, percentiles and notes. The log level on stderr rises:
@@ -84,11 +94,18 @@ pub struct Cli {
     /// Disable the progress bar and colours, even on a terminal.
     #[arg(long, global = true, help_heading = help::GLOBAL_OPTIONS)]
     pub plain: bool,
-    #[command(subcommand)]
-    pub command: Command,
 }
 
 impl Cli {
+    /// If `arguments` select `run`, returns a definition without the other commands, and without help pages. Defining all
+    /// commands would take a tenth of the time until the first request. clap's `defer` would list the global flags first.
+    fn run_definition(arguments: &[OsString]) -> Option<clap::Command> {
+        (arguments.get(1)? == "run").then(|| {
+            let run = run::RunArgs::augment_args(clap::Command::new("run"));
+            GlobalArgs::augment_args(clap::Command::new("kperf-host")).subcommand(run)
+        })
+    }
+
     /// Returns the definition of the commands with complete help pages. Reads the manifests of all plugins.
     pub fn with_help(loader: &PluginLoader) -> clap::Command {
         Self::command().mut_subcommands(|command| match command.get_name() {
@@ -205,14 +222,18 @@ impl Command {
 }
 
 /// Initialises logging and runs the command.
-pub fn dispatch(mut cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError> {
+pub fn dispatch(cli: Cli, invocation: &Invocation) -> Result<Exit, ExitError> {
+    let GlobalArgs {
+        mut verbose,
+        mut plain,
+    } = cli.global;
     if let Command::Bench(args) = &cli.command {
-        cli.verbose = cli.verbose.saturating_add(args.verbosity());
-        cli.plain |= args.is_plain();
+        verbose = verbose.saturating_add(args.verbosity());
+        plain |= args.is_plain();
     }
-    logging::init(cli.verbose, cli.plain, &invocation.warnings);
-    kperf_process::terminal::init(cli.verbose > 0, cli.plain);
-    let live = LiveView::new(cli.plain, &invocation.warnings);
+    logging::init(verbose, plain, &invocation.warnings);
+    kperf_process::terminal::init(verbose > 0, plain);
+    let live = LiveView::new(plain, &invocation.warnings);
     if cli.command.may_run_test() {
         signals::start_listener(invocation);
     }
@@ -257,5 +278,18 @@ mod tests {
     #[test]
     fn clap_definitions_are_consistent() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn definition_of_run_alone_has_the_same_flags() {
+        let flags = |mut root: clap::Command| -> Vec<String> {
+            root.build();
+            let all = root.find_subcommand("run").unwrap().get_arguments();
+            all.filter(|flag| !matches!(flag.get_id().as_str(), "help" | "version"))
+                .map(|flag| format!("{flag:?}"))
+                .collect()
+        };
+        let alone = Cli::run_definition(&["kperf-host".into(), "run".into()]).unwrap();
+        assert_eq!(flags(alone), flags(Cli::command()));
     }
 }

@@ -80,7 +80,8 @@ fn normalise_booleans(arguments: &[OsString]) -> Vec<OsString> {
             out.push(argument.clone());
             continue;
         };
-        let root = &*root.get_or_insert_with(Cli::command);
+        let root = &*root
+            .get_or_insert_with(|| Cli::run_definition(arguments).unwrap_or_else(Cli::command));
         match find_flag(selected_command(root, arguments), name).or_else(|| find_flag(root, name)) {
             Some(flag) if matches!(flag.get_action(), ArgAction::SetTrue) => {
                 let switch = OsString::from(format!("--{name}"));

@@ -3,7 +3,7 @@
 
 use std::ffi::OsString;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser as _};
 use kperf_input::plugins::PluginLoader;
 use kperf_process::{exit_code::Exit, terminal};
 use kperf_run::output::url_redaction::{is_url, redact_urls};
@@ -28,7 +28,7 @@ pub fn parse(
         .iter()
         .any(|argument| argument == "--local" || argument == "-n")
     {
-        let root = Cli::command();
+        let root = Cli::run_definition(&arguments).unwrap_or_else(Cli::command);
         let command = flag_hints::selected_command(&root, &arguments);
         let message = flag_hints::local_with_count(command, &arguments)
             .or_else(|| flag_hints::count_as_namespace(command, &arguments));
@@ -36,6 +36,13 @@ pub fn parse(
             terminal::print_message(format_args!("error: {message}"));
             return Err(Exit::Usage);
         }
+    }
+    // Errors and help pages need the full definition.
+    if let Some(definition) = Cli::run_definition(&arguments)
+        && let Ok(mut matches) = definition.try_get_matches_from(&arguments)
+        && let Ok(cli) = Cli::from_arg_matches_mut(&mut matches)
+    {
+        return Ok(cli);
     }
     // A valid command line needs no help pages, and so reads no manifests.
     Cli::try_parse_from(&arguments).map_err(|mut error| {
