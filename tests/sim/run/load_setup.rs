@@ -40,10 +40,14 @@ struct Fixture {
 
 impl Fixture {
     fn start() -> Self {
+        Self::with_sim_flags(&[])
+    }
+
+    fn with_sim_flags(flags: &[&str]) -> Self {
         let kperf = kperf!();
         kperf.write("crd.yaml", CRD);
         kperf.write("objects.yaml", OBJECTS);
-        let server = kperf.start_sim(&[]);
+        let server = kperf.start_sim(flags);
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
         Self {
             kperf,

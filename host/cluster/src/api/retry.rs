@@ -194,7 +194,8 @@ impl<T> RetryOutcome<T> {
     }
 }
 
-/// Retries until the call succeeds, the failure is not retryable, or the run is stopped.
+/// Retries until the call succeeds, the failure is not retryable, or the run is stopped. A failure whose retry the stop
+/// prevents gets the code `Interrupted`, because it is not why the call failed. It keeps its class and its message.
 pub(crate) async fn with_retries<T, F>(
     policy: &RetryPolicy,
     idempotent: Idempotent,
@@ -213,7 +214,7 @@ where
     let mut first_failure = tokio::time::Instant::now();
     let (mut policy, mut retries_before_recovery) = (*policy, 0);
     let mut was_unreachable = false;
-    while let Err(failure) = &outcome.result {
+    while let Err(failure) = &mut outcome.result {
         // The first responses after an outage may come from a server that is starting. So the retry count and the window
         // start again, and a 403 is retried too. This happens only after the first outage.
         let has_response = failure.status != 0;
@@ -239,7 +240,10 @@ where
         };
         tokio::select! {
             biased;
-            () = stop.stopped() => break,
+            () = stop.stopped() => {
+                failure.code = Code::Interrupted;
+                break;
+            }
             () = tokio::time::sleep(delay) => {}
         }
         on_retry(failure);

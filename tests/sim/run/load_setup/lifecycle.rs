@@ -136,6 +136,27 @@ fn cleans_up_after_an_interrupt_in_the_setup_or_in_the_load() {
 }
 
 #[test]
+fn interrupt_between_retries_of_the_setup_is_not_a_failure() {
+    for resource in ["namespaces", "configmaps"] {
+        let fault = format!("--faults=respond=429:create:{resource}");
+        let fixture = Fixture::with_sim_flags(&[&fault, "--audit-log=audit.log"]);
+        fixture.write_profile(SETUP, "total: 1", GET_VERSION);
+        let kubeconfig = fixture.server.kubeconfig();
+        let arguments = ["run", "profile.yaml", "--kubeconfig", kubeconfig];
+        let mut run = fixture.kperf.start(&arguments);
+        kperf_tests::eventually("the server has throttled the set-up", || {
+            let log = std::fs::read_to_string(fixture.kperf.path("audit.log")).unwrap_or_default();
+            log.find(r#""code":429"#).ok_or_else(String::new)
+        });
+        run.interrupt();
+        run.wait()
+            .assert_exit_code(130)
+            .assert_stderr_contains(&["interrupted during the set-up"]);
+        fixture.assert_no_leftovers();
+    }
+}
+
+#[test]
 fn deletes_only_its_own_objects_in_an_existing_namespace() {
     let fixture = Fixture::start();
     fixture.create_map("mine");

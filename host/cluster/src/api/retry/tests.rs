@@ -105,7 +105,8 @@ async fn stop_signal_prevents_retries() {
     )
     .await;
     assert_eq!(outcome.retries, 0);
-    assert_eq!(outcome.result.unwrap_err().code, Code::Throttled);
+    let failure = outcome.result.unwrap_err();
+    assert_eq!((failure.code, failure.status), (Code::Interrupted, 429));
 }
 
 #[tokio::test]
