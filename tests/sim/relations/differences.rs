@@ -53,20 +53,10 @@ pub(super) fn changes_existing_objects(kind: Kind) -> bool {
 /// Returns the exit code of an event, if it is not that of a load profile.
 pub(super) fn exit_code(kind: Kind, event: Event) -> Option<Exit> {
     match (kind, event) {
-        (Kind::Experiment, _) if invalidates_run(event) => Some(Exit::NotPassed),
         // The failing generator is in the disruption. An incident that did not happen as configured is inconclusive.
         (Kind::Incident | Kind::IncidentWithRunners, Event::FailedPlugin) => Some(Exit::NotPassed),
         _ => None,
     }
-}
-
-/// An experiment records such a run as invalid and continues, because its variant may be the cause. The exit code is
-/// that of the table, and the report of the run has the result of a load profile.
-pub(super) fn invalidates_run(event: Event) -> bool {
-    matches!(
-        event,
-        Event::RejectedCredentials | Event::FailedSetup | Event::FailedPlugin
-    )
 }
 
 /// The search of the relations has one step, which cannot show where the capacity ends.

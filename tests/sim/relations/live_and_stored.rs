@@ -27,12 +27,7 @@ fn stored_report_has_the_result_of_the_run() {
     // `report` retries a failed output, so it does not repeat exit code 6. A killed process has no result to compare.
     rows.retain(|&(kind, events)| {
         let scenario = Scenario::new(kind, events);
-        // The exit code of an experiment is that of its table, which differs from that of an invalid run.
-        let is_table =
-            kind == Kind::Experiment && events.iter().copied().any(differences::invalidates_run);
-        scenario.reaches_measurement()
-            && !is_table
-            && !scenario.has_any(&[FailedOutput, KillInCleanup])
+        scenario.reaches_measurement() && !scenario.has_any(&[FailedOutput, KillInCleanup])
     });
     let sample: &[any_ending::Row] = &[
         (Kind::Search, &[]),
