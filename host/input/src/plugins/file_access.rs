@@ -200,7 +200,8 @@ impl FileAccess {
         let next_to_config = self.next_to_config(path);
         // `--files` widens the access, but a path still refers to the file next to the configuration, unless it also
         // names a file relative to the `--files` directory.
-        let is_relative_to_root = path.components().all(is_plain) && root.join(path).exists();
+        let is_plain_path = path.components().all(is_plain);
+        let is_relative_to_root = is_plain_path && root.join(path).exists();
         let prefers_config_directory = self.explicit_root.is_some() && !is_relative_to_root;
         let path = next_to_config
             .as_deref()
@@ -219,7 +220,11 @@ impl FileAccess {
         let is_empty = path.as_os_str().is_empty();
         let (root, path) = relative.unwrap_or((root, path));
         if is_empty || !path.components().all(is_plain) {
-            let mut failure = path_denied(root, label, "is not a relative path without `..`");
+            let reason = match is_plain_path && !is_empty {
+                true => "is outside the directory of --files",
+                false => "is not a relative path without `..`",
+            };
+            let mut failure = path_denied(root, label, reason);
             if self.is_trusted {
                 let flag = flag(
                     "--files",

@@ -2,10 +2,12 @@
 
 use kperf_sdk::Failure;
 
-/// Turns the failure to read a missing, oversized or undecodable file into a rejection of the input.
+/// Turns the failure to read a missing, forbidden, oversized or undecodable file into a rejection of the input.
 pub fn reject_unreadable(failure: Failure) -> Failure {
     match &*failure.code {
-        "not-found" | "too-large" | "invalid" => Failure::invalid_config("", failure.message),
+        "not-found" | "denied" | "too-large" | "invalid" => {
+            Failure::invalid_config("", failure.message)
+        }
         _ => failure,
     }
 }
