@@ -512,7 +512,7 @@ impl<'a> Execution<'a> {
 
 /// Formats an error for the journal and the table.
 pub(super) fn summarise(error: &ExitError) -> String {
-    kperf_text::one_line(&redact_output(&format!("{:#}", error.error)), 500)
+    kperf_text::one_line(&redact_output(&error.to_line()), 500)
 }
 
 struct RunRecorder {

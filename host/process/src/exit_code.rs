@@ -135,11 +135,17 @@ pub struct ExitError {
     pub error: anyhow::Error,
 }
 
-impl fmt::Display for ExitError {
-    /// Writes one line, followed by the causes, which are numbered if there are several. A cause that the previous line
-    /// already quotes is omitted.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.error)?;
+impl ExitError {
+    /// Joins the message and its causes with colons.
+    #[must_use]
+    pub fn to_line(&self) -> String {
+        [vec![self.error.to_string()], self.causes()]
+            .concat()
+            .join(": ")
+    }
+
+    /// Omits a cause that the previous message already quotes.
+    fn causes(&self) -> Vec<String> {
         let mut previous = self.error.to_string();
         let mut causes = Vec::new();
         for cause in self.error.chain().skip(1) {
@@ -149,6 +155,15 @@ impl fmt::Display for ExitError {
                 previous = cause;
             }
         }
+        causes
+    }
+}
+
+impl fmt::Display for ExitError {
+    /// Writes one line, followed by the causes, which are numbered if there are several.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.error)?;
+        let causes = self.causes();
         for (number, cause) in causes.iter().enumerate() {
             if causes.len() == 1 {
                 write!(f, "\n  caused by: {cause}")?;

@@ -59,7 +59,7 @@ impl FinalStatus {
             },
             Err(failure) => Self {
                 state: PodState::Failed,
-                message: format!("{:#}", failure.error),
+                message: failure.to_line(),
                 results: None,
             },
         }
