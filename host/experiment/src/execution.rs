@@ -486,6 +486,7 @@ impl<'a> Execution<'a> {
             state.end = Some(RunEnd {
                 error: Some(summarise(error)),
                 outcome: Some(error.exit.to_error_outcome().to_string()),
+                is_invalid_input: error.exit == Exit::Usage,
             })
         })
     }

@@ -164,6 +164,9 @@ pub struct RunEnd {
     /// The outcome that corresponds to `error`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<String>,
+    /// Whether `error` rejects the input, which has no outcome of its own.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_invalid_input: bool,
 }
 
 /// The content of a journal.

@@ -62,6 +62,7 @@ use kperf_run::{
     },
 };
 use kperf_variables::used_in;
+use run_result::RunResult;
 use serde_json::{Map, Value};
 
 pub use self::journal::find_stored_run;
@@ -324,16 +325,20 @@ impl<'a> Experiment<'a> {
             }
         };
         report.labels.extend(self.base.labels.iter().cloned());
-        let mut exit = report.answer.outcome().map_or(Exit::Failure, Exit::from);
+        let mut exit = Exit::from_report(&report);
         if let Some(error) = stopped {
             let outcome = match error.exit {
                 Exit::Leftovers => Outcome::Leftovers,
                 _ if invocation.shutdown.is_requested() => Outcome::Interrupted,
                 exit => exit.to_error_outcome(),
             };
-            report.answer.outcome = outcome.to_string();
-            report.answer.message = execution::summarise(&error);
-            exit = outcome.into();
+            // Only the error of a run can take precedence: any other result may be due to the missing runs.
+            let has_failed_run = RunResult::of(&report) == RunResult::Error;
+            if !has_failed_run || exit.combine(outcome.into()) == outcome.into() {
+                report.answer.outcome = outcome.to_string();
+                report.answer.message = execution::summarise(&error);
+                exit = outcome.into();
+            }
         }
         let exporters = Exporters::start(outputs, &report.run_id, invocation)?;
         let on_stderr = exporters.uses_stdout();

@@ -14,7 +14,9 @@ use anyhow::{anyhow, bail, ensure};
 use kperf_input::report_files::{expand_paths, read_saved_results, stored_path};
 use kperf_plan::Warning;
 use kperf_process::exit_code::{Exit, ExitError, OrExit as _, bail_usage};
-use kperf_report::{Answer, Document, Finding, Labels, Outcome, Report, SIMULATOR_KEY};
+use kperf_report::{
+    Answer, ConditionKind, Document, Finding, Labels, Outcome, Report, SIMULATOR_KEY,
+};
 use kperf_results::{
     compare::{Stopping, Tolerance, VARIABLE_PREFIX, VERSION_KEY, chosen_settings},
     local_processes,
@@ -241,9 +243,11 @@ impl Reader {
                 Some(RunEnd {
                     error: Some(error),
                     outcome,
+                    is_invalid_input,
                 }) => {
                     let outcome = outcome.as_deref().and_then(Outcome::parse);
-                    self.errors.extend(outcome.map(Exit::from));
+                    let usage = is_invalid_input.then_some(Exit::Usage);
+                    self.errors.extend(usage.or(outcome.map(Exit::from)));
                     Err((RunStatus::Error, error.clone()))
                 }
                 Some(_) => read_run(&stored_path(directory.join(&planned.report)))
@@ -463,7 +467,8 @@ impl Reader {
         if !first_read_error.is_empty() && answer.outcome() != Some(Outcome::Failed) {
             answer = Answer::new(Outcome::Inconclusive, "not every report is readable");
         }
-        if let Some(exit) = self.errors.iter().copied().reduce(Exit::combine) {
+        let error = self.errors.iter().copied().reduce(Exit::combine);
+        if let Some(exit) = error {
             if answer.outcome() == Some(Outcome::Failed) {
                 let runs = kperf_text::count(self.errors.len(), "run");
                 answer.message = format!("{runs} ended in an error; {}", answer.message);
@@ -510,11 +515,16 @@ impl Reader {
         });
         let subjects = report_builder::subjects_document(&findings);
         results.documents.extend(subjects);
-        let report = Report {
+        let mut report = Report {
             answer,
             findings,
             ..report_builder::build(&metadata, &[], results)
         };
+        if error == Some(Exit::Usage) {
+            // `Exit::from_report` needs both.
+            report.answer.outcome = Outcome::Error.to_string();
+            report.facts.record(ConditionKind::InvalidConfig);
+        }
         Ok(Evaluation {
             report,
             needs_more_runs,

@@ -64,7 +64,7 @@ pub(super) const SAMPLE: &[Row] = &[
     (Kind::RunnerGroup, &[SignalInMeasurement]),
     (Kind::RunnerGroup, &[ThirdSignalInCleanup]),
     (Kind::Experiment, &[FailedThreshold, FailedCleanup]),
-    (Kind::Experiment, &[FailedPlugin]),
+    (Kind::Experiment, &[FailedCleanup, FailedPlugin]),
     (Kind::Operator, &[]),
     (Kind::Operator, &[FailedSetup]),
     (Kind::Operator, &[SignalInSetup]),

@@ -348,3 +348,22 @@ fn wait_for_call(kperf: &Kperf, name: &str) {
         calls.contains(name).then_some(()).ok_or(calls)
     });
 }
+
+#[test]
+fn input_that_a_run_rejects_gives_exit_code_2() {
+    let kperf = kperf_tests::kperf!();
+    let manifest = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: missing}}";
+    let spec = "{total: 1, requests: [{request: {path: /version}}]}";
+    let profile = format!("{{version: 1, setup: [{{manifest: {manifest}}}], specs: [{spec}]}}");
+    kperf.write("profile.yaml", &profile);
+    let flags = ["--sim", "--repeat=2", "--results-dir=results"];
+    let run = [["run", "profile.yaml"].as_slice(), &flags].concat();
+    for command in [run.as_slice(), &["report", "results"]] {
+        let output = kperf.run(command).assert_exit_code(2);
+        assert_eq!(
+            output.stdout.matches("\"missing\"").count(),
+            1,
+            "{output:?}"
+        );
+    }
+}

@@ -157,13 +157,17 @@ impl Evidence {
         self.exit_code == Some(Exit::Usage as i32)
     }
 
-    /// The warnings, everything from the first error on, and the error of a benchmark that rejects its file.
+    /// The warnings, everything from the first error on, and the errors of an experiment's run and of a benchmark that
+    /// rejects its file.
     fn messages(&self) -> impl Iterator<Item = &str> {
         let mut is_in_error = false;
         let printed = self.stderr.lines().filter(move |line| {
             is_in_error |= line.starts_with("error");
+            let is_failed_run = line.starts_with("run 1 failed: ");
             // A busy machine causes the warning about a slow plugin call, whatever the input.
-            is_in_error || line.starts_with("warning") && !line.contains("calls longer than")
+            is_in_error
+                || is_failed_run
+                || line.starts_with("warning") && !line.contains("calls longer than")
         });
         let failures = self.matches("report/findings code=plugin/failure");
         printed.chain(failures.map(|fact| fact.text.as_str()))
