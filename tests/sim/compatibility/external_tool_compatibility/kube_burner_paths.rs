@@ -90,18 +90,16 @@ fn file_access_rules_apply_to_templates_in_working_directory() {
     let kperf = kperf!();
     kperf.write("cm.yml", CONFIG_MAP);
     kperf.write(".hidden/cm.yml", CONFIG_MAP);
-    // The first template is also missing next to the configuration, which makes the input invalid.
-    for (template, flags, reason, code) in [
+    for (template, flags, reason) in [
         (
             "cm.yml",
             &["--files", "a"][..],
             "only files below a can be read",
-            2,
         ),
-        (".hidden/cm.yml", &[], "is hidden", 5),
+        (".hidden/cm.yml", &[], "is hidden"),
     ] {
         write_config(&kperf, "a/b/config.yml", template);
-        let run_output = run(&kperf, "a/b/config.yml", flags).assert_exit_code(code);
+        let run_output = run(&kperf, "a/b/config.yml", flags).assert_exit_code(2);
         let output = run_output.text();
         assert!(output.contains(reason), "{output}");
     }
