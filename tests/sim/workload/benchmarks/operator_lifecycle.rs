@@ -334,9 +334,10 @@ fn update_can_end_readiness() {
         let report = cluster.run(&[], &[&file, &end], 0);
         assert_eq!(counts(&report, "update_to_reconciled"), (COUNT, 0));
     }
-    let control = json!({
-        "readyAfterUpdate": null, "ready": {"field": "/spec/replicas", "equals": 2}, "timeout": "2s",
-    });
+    // The update ends the first entry at once. Without the second, the updates could start before any object has a status.
+    let ready =
+        json!([{"field": "/spec/replicas", "equals": 2}, {"field": "/status/observedGeneration"}]);
+    let control = json!({"readyAfterUpdate": null, "ready": ready, "timeout": "5s"});
     let report = cluster.run(&[], &[&file, &control], 3);
     assert_finding(&report, "objects-missing", "`readyAfterUpdate: false`");
 }
