@@ -342,6 +342,23 @@ fn resume_repeats_an_aborted_after_command() {
     );
 }
 
+#[test]
+fn failed_run_takes_precedence_over_an_interrupt() {
+    let kperf = kperf!();
+    write_hook(
+        &kperf,
+        "[ -e calls ] || { echo first >calls; exit 9; }; echo second >>calls; sleep 600",
+    );
+    write_profile(&kperf, "experiment: {repeat: 2, before: [./hook]}");
+    let mut process = kperf.start(&arguments(&[SIM]));
+    wait_for_call(&kperf, "second");
+    process.interrupt();
+    process
+        .wait()
+        .assert_exit_code(1)
+        .assert_stderr_contains(&["exit status: 9", "--resume"]);
+}
+
 fn wait_for_call(kperf: &Kperf, name: &str) {
     eventually(name, || {
         let calls = read(kperf, "calls");
