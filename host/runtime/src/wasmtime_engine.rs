@@ -47,6 +47,10 @@ fn config(compiler: Compiler) -> Config {
         .wasm_component_model(true)
         // No world has async WIT functions, and support for them would cost 0.7 µs per call.
         .concurrency_support(false)
+        // Tables for stack traces add an eighth to the compiled code. Only the author of a third-party plugin needs the
+        // offsets in its trace, and wasmtime needs no native unwind information to collect one.
+        .generate_address_map(compiler == Compiler::Optimizing)
+        .native_unwind_info(false)
         .epoch_interruption(true);
     config
 }
