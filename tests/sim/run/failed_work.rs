@@ -131,6 +131,33 @@ fn single_failure_and_expected_statuses_are_tolerated() {
 }
 
 #[test]
+fn single_failures_of_several_names_add_up() {
+    let kperf = kperf!();
+    let get = |node: &str| format!("name: {node}, path: /api/v1/nodes/{node}");
+    let request = |node: &str| format!("{{request: {{{}}}}}", get(node));
+    let workflow = |node: &str| {
+        let check = "capture: {kind: /kind}, check: {kind: {equals: Pod}}";
+        format!("{{name: {node}, steps: [{{{}, {check}}}]}}", get(node))
+    };
+    let run = |entries: [String; 2]| {
+        let [first, second] = entries;
+        let spec = format!("{{total: 2, conns: 1, client: 1, requests: [{first}, {second}]}}");
+        kperf.write("p.yaml", &format!("{{version: 1, specs: [{spec}]}}"));
+        // With this seed, each entry is sent once.
+        implicit(
+            &kperf,
+            &["run", "p.yaml", "--sim=nodes=2,pods=0", "--seed=1"],
+        )
+    };
+    assert!(run(["node-0", "absent"].map(request)).is_empty());
+    assert_eq!(run(["a", "b"].map(request)), ["errors ratio <= 1%"]);
+    assert_eq!(
+        run(["node-0", "node-1"].map(workflow)),
+        ["workflow_error_ratio <= 1%"]
+    );
+}
+
+#[test]
 fn every_output_names_the_failures_and_the_remedy() {
     let kperf = kperf!();
     kperf.write("p.yaml", MIX);

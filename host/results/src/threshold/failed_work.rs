@@ -1,5 +1,5 @@
 //! The implicit thresholds on failed work: at most 1% of each request type and workflow of a load, and of the run's watch
-//! events, may fail. A single failure is tolerated.
+//! events, may fail. A single failure is tolerated, but the failures of all request types or workflows add up.
 //!
 //! A threshold of the user's replaces the limit for the failures that it counts. The report has only the implicit
 //! thresholds that did not pass.
@@ -88,13 +88,13 @@ pub fn max_failures(total: u64) -> u64 {
     (total.saturating_mul(MAX_FAILED_PERCENT) / 100).max(TOLERATED_FAILURES)
 }
 
-/// The kind of work, with the name of its request type or workflow.
+/// The kind of work, with the name of its request type or workflow. Without a name, it is all work of that kind.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Work {
-    Requests(String),
-    Iterations(String),
+    Requests(Option<String>),
+    Iterations(Option<String>),
     /// Writes fail if the server drops one of their fields.
-    Writes(String),
+    Writes(Option<String>),
     WatchEvents,
 }
 
@@ -123,7 +123,7 @@ pub fn add_implicit_results(report: &mut Report, limit: FailureLimit) {
 }
 
 fn add_result(report: &mut Report, work: &Work, tally: &Tally, load: Option<&str>) {
-    if tally.failed() <= tally.max_failures() {
+    if !tally.exceeds_limit() {
         return;
     }
     let spec = work.to_spec(tally, load);
@@ -209,7 +209,7 @@ fn tally_phases(
         if has_own_manifests(phase, limit) {
             for series in &phase.series {
                 let dropped = series.counter(counter::UNKNOWN_FIELD_WRITES);
-                let tally = tallies.entry(Work::Writes(series.name.clone()));
+                let tally = tallies.entry(Work::Writes(Some(series.name.clone())));
                 let is_counted = limits.covers_unknown_fields(series);
                 tally
                     .or_default()
@@ -222,18 +222,33 @@ fn tally_phases(
         for series in &phase.series {
             let errors = entries(&series.errors);
             let errors = errors.filter(|(class, _)| !limits.covers_requests(series, class));
-            let tally = tallies.entry(Work::Requests(series.name.clone()));
+            let tally = tallies.entry(Work::Requests(Some(series.name.clone())));
             tally.or_default().add(series.sent, errors);
         }
         for workflow in Workflow::from_metrics(&phase.metrics) {
             let failures = entries(&workflow.failures);
             let failures =
                 failures.filter(|(reason, _)| !limits.covers_iterations(&workflow.name, reason));
-            let tally = tallies.entry(Work::Iterations(workflow.name.clone()));
+            let tally = tallies.entry(Work::Iterations(Some(workflow.name.clone())));
             tally.or_default().add(workflow.finished(), failures);
         }
     }
+    tallies.append(&mut sum_by_kind(&tallies));
     tallies
+}
+
+/// Sums each kind of work, because each of many names may have its one tolerated failure. Omits a kind if one of its names
+/// exceeds the limit, since the result for that name is more specific.
+fn sum_by_kind(tallies: &BTreeMap<Work, Tally>) -> BTreeMap<Work, Tally> {
+    let mut sums: BTreeMap<Work, Tally> = BTreeMap::new();
+    for (work, tally) in tallies {
+        let sum = sums.entry(work.without_name()).or_default();
+        sum.add(tally.total, entries(&tally.failures));
+    }
+    for (work, _) in tallies.iter().filter(|(_, tally)| tally.exceeds_limit()) {
+        sums.remove(&work.without_name());
+    }
+    sums
 }
 
 /// Returns true if the user wrote the phase's manifests for this test. A replay sends those of other clients.
@@ -289,6 +304,10 @@ impl Tally {
         max_failures(self.total)
     }
 
+    fn exceeds_limit(&self) -> bool {
+        self.failed() > self.max_failures()
+    }
+
     /// Returns the most frequent cause, and its count.
     fn main_cause(&self) -> (&str, u64) {
         let causes = entries(&self.failures);
@@ -297,10 +316,19 @@ impl Tally {
 }
 
 impl Work {
+    fn without_name(&self) -> Self {
+        match self {
+            Self::Requests(_) => Self::Requests(None),
+            Self::Iterations(_) => Self::Iterations(None),
+            Self::Writes(_) => Self::Writes(None),
+            Self::WatchEvents => Self::WatchEvents,
+        }
+    }
+
     fn subject(&self) -> Subject {
-        let selector = |metric: Option<&str>, name: &str| Selector {
+        let selector = |metric: Option<&str>, name: &Option<String>| Selector {
             name: metric.map(str::to_owned),
-            labels: vec![(NAME_LABEL.to_owned(), name.to_owned())],
+            labels: Vec::from_iter(name.clone().map(|name| (NAME_LABEL.to_owned(), name))),
         };
         match self {
             Self::Requests(name) => Subject::Errors(selector(None, name)),
@@ -319,7 +347,10 @@ impl Work {
 
     /// The threshold as a user would write it, without the comparison.
     fn expression(&self) -> String {
-        let named = |metric: &str, name: &str| format!("{metric}{{{NAME_LABEL}={}}}", quote(name));
+        let named = |metric: &str, name: &Option<String>| match name {
+            Some(name) => format!("{metric}{{{NAME_LABEL}={}}}", quote(name)),
+            None => metric.to_owned(),
+        };
         match self {
             Self::Requests(name) => named("errors", name) + " ratio",
             Self::Iterations(name) => named(metric::WORKFLOW_ERROR_RATIO.as_str(), name),
@@ -376,6 +407,10 @@ impl Work {
             true => format!(" with {cause}"),
             false => format!(", {} of them with {cause}", number_format::count(count)),
         };
+        let requests = |name: &Option<String>| match name {
+            Some(name) => format!("{share} `{name}` requests"),
+            None => format!("{share} requests"),
+        };
         let (failures, remedy) = match self {
             Self::Requests(name) => {
                 let status = cause.strip_prefix("http/");
@@ -388,20 +423,24 @@ impl Work {
                 } else {
                     "to allow more, set a threshold on `errors`"
                 };
+                (format!("{} failed{}", requests(name), with(&cause)), remedy)
+            }
+            Self::Iterations(name) => {
+                let workflow = name.as_ref().map(|name| format!(" of workflow `{name}`"));
                 (
-                    format!("{share} `{name}` requests failed{}", with(&cause)),
-                    remedy,
+                    format!(
+                        "{share} iterations{} failed{}",
+                        workflow.unwrap_or_default(),
+                        with(&format!("`{cause}`"))
+                    ),
+                    "to allow more, set a threshold on `workflow_error_ratio`",
                 )
             }
-            Self::Iterations(name) => (
-                format!(
-                    "{share} iterations of workflow `{name}` failed{}",
-                    with(&format!("`{cause}`"))
-                ),
-                "to allow more, set a threshold on `workflow_error_ratio`",
-            ),
             Self::Writes(name) => (
-                format!("the server dropped an unknown field from {share} `{name}` requests"),
+                format!(
+                    "the server dropped an unknown field from {}",
+                    requests(name)
+                ),
                 "correct the field that its warning names, or set a threshold on `unknown_field_writes`",
             ),
             Self::WatchEvents => (
