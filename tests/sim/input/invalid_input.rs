@@ -332,7 +332,9 @@ fn thresholds_accept_every_load_metric_and_reject_benchmark_metrics() {
     let names = metrics
         .map(|metric| metric["name"].as_str().unwrap())
         .chain(counters.keys().map(String::as_str));
+    // Whether a run has this metric depends on the server's latency.
     let thresholds: Vec<String> = names
+        .filter(|name| *name != "server_bucket_boundary")
         .map(|name| format!("--threshold={name} >= 0"))
         .collect();
     assert!(thresholds.len() > 10, "{thresholds:?}");
